@@ -6,12 +6,12 @@ mod listener;
 use std::{io, sync::Arc};
 
 use links::{Config, Environment, Hosts, Links, Network, Socket};
-use replication::BoxFuture;
+use replication::{BoxFuture, RequestHandlers};
 use telemetry::{Shutdown, TaskKind};
 use turmoil::net::TcpStream;
 
 pub(crate) use self::ledger::{Ledger, MessageId};
-use crate::{agents::backups::NoAnswers, world::Running};
+use crate::world::Running;
 
 /// Makes the node's links, and has the node answer its peers' questions.
 pub(crate) fn open(running: &Running) -> Arc<Links> {
@@ -25,7 +25,7 @@ pub(crate) fn open(running: &Running) -> Arc<Links> {
     let environment = Environment { network: Some(Arc::new(SimulatedTcp)), is_single_threaded: true };
     let peers = Arc::new(running.replication.clone());
     let links = Links::with_environment(Arc::clone(&running.broker), peers, config, environment);
-    running.replication.answer_with(links.answering(Arc::new(NoAnswers)));
+    running.replication.serve_requests(RequestHandlers { links: Some(links.request_handler()), management: None });
     links
 }
 

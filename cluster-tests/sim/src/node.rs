@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use broker_core::Broker;
+use capabilities::DataFormat;
 use metadata::{Bootstrap, Command, HashAlgorithm, PasswordHash, VhostDefaults};
 use replication::{
     Checkpoints, Clock, Config, Counts, Environment, Founder, Groups, Joined, Metadata, MetadataObserver, OwnState,
@@ -180,7 +181,7 @@ pub(crate) fn bootstrap_command() -> Command {
 
 /// Switches the cluster to data format 4, as the server does.
 pub(crate) async fn adopt_format_4(replication: Replication) {
-    while !replication.adopt_format_4().await {
+    while !replication.adopt(DataFormat::V4).await {
         tokio::time::sleep(RETRY).await;
     }
 }

@@ -10,6 +10,7 @@ mod node;
 mod overview;
 mod queue;
 mod routing;
+mod upgrade;
 
 pub use counts::{Counters, MessageCounts};
 pub use messages::{MessageReport, MessageResult};
@@ -18,3 +19,4 @@ pub use node::{Listener, Node, NodeReport};
 pub use overview::{ObjectTotals, Overview};
 pub use queue::{DeliveryLimit, Queue, QueueDetails, QueueStatistics, StreamOffsets, StreamStorage};
 pub use routing::{Binding, Exchange};
+pub use upgrade::{NodeVersion, Upgrade};

@@ -7,6 +7,9 @@ mod stream_session;
 
 pub use broker_core::*;
 pub use protocol_amqp091::ConnectionHandler;
-#[doc(no_inline)]
-pub use protocol_amqp091::ConnectionHandler as ConnectionSession;
+#[expect(deprecated, reason = "a released path")]
 pub use stream_session::StreamSession;
+
+/// The earlier name of [`ConnectionHandler`].
+#[deprecated(note = "use `ConnectionHandler`")]
+pub type ConnectionSession = ConnectionHandler;

@@ -1,4 +1,5 @@
 //! Serves the stream protocol for callers that drive it through an AMQP connection and its handler.
+#![expect(deprecated, reason = "it serves programs of earlier releases")]
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,8 +15,9 @@ use tokio::task::JoinHandle;
 use types::Timestamp;
 
 /// The stream protocol's side of one connection. It takes its settings from an AMQP connection, which it closes when it
-/// ends, and its client from that connection's handler. New code uses [`protocol_stream::StreamConnection`].
+/// ends, and its client from that connection's handler.
 #[derive(Debug)]
+#[deprecated(note = "use `protocol_stream::StreamConnection`")]
 pub struct StreamSession {
     broker: Arc<Broker>,
     advertised: Advertised,

@@ -18,6 +18,7 @@ mod state_queue;
 mod status;
 mod streams;
 mod top;
+mod upgrade;
 
 use std::{
     io::{self, IsTerminal as _},
@@ -68,6 +69,9 @@ pub(crate) enum Topic {
     /// Shows the members of the cluster; adds, removes and drains nodes; adds groups; balances the load
     #[command(subcommand)]
     Cluster(Cluster),
+    /// Shows the versions of the nodes; holds and finishes an upgrade
+    #[command(subcommand)]
+    Upgrade(upgrade::Upgrade),
     /// Shows damage and repairs, scrubs the stored data, and drops messages that no replica can read
     #[command(subcommand)]
     Disks(disks::Disks),
@@ -149,6 +153,7 @@ impl Topic {
             | Topic::Nodes
             | Topic::Top(_)
             | Topic::Cluster(_)
+            | Topic::Upgrade(_)
             | Topic::Alarms
             | Topic::Backup(_)
             | Topic::Keys(_)

@@ -27,8 +27,6 @@ mod values;
 
 pub use chain::Chain;
 pub use keystone::notifications::SuspectLogins;
-#[doc(no_inline)]
-pub use keystone::notifications::SuspectLogins as Doubts;
 pub use login::{Change, Identity, Login};
 pub use rights::Question;
 pub use sign_in::{Provider, ProviderMetadata, SignInError, SignInSettings};
@@ -52,3 +50,7 @@ fn refused(why: impl Into<String>) -> Error {
 fn now_s() -> u64 {
     jsonwebtoken::get_current_timestamp()
 }
+
+/// The earlier name of [`SuspectLogins`].
+#[deprecated(note = "use `SuspectLogins`")]
+pub type Doubts = SuspectLogins;

@@ -5,6 +5,7 @@
 //! are never exported. A definition without a start record does not run.
 
 use broker_core::{AdminError, Broker};
+use capabilities::Capability;
 use metadata::{Command, DeleteParameter, Machine, PutParameter, Reply};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -16,8 +17,6 @@ use crate::{Component, run::stream_copy::Checkpoint, secrets};
 const START: &str = "start";
 const PROGRESS: &str = "progress";
 const CLUSTER: &str = "cluster";
-/// AMQP's reply code.
-const PRECONDITION_FAILED: u16 = 406;
 
 /// The runtime parameter of a shovel, an upstream or an upstream set.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,11 +141,7 @@ impl Definition {
         if self.component == Component::UpstreamSet {
             return Ok(());
         }
-        if !broker.read_metadata().has_stream_format() {
-            let text =
-                "links need the feature flag data_format_3: upgrade all nodes, enable the flag, and start the link";
-            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text: text.to_owned() });
-        }
+        broker.require(Capability::Links)?;
         let earlier = self.read::<Start>(&broker.read_metadata(), START);
         let incarnation = earlier.map_or_else(rand::random, |earlier| earlier.incarnation);
         self.write(broker, START, &Start { owner, is_stopped: false, incarnation, value_sha256: sha256(value) }).await

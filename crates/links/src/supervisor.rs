@@ -5,6 +5,7 @@
 
 mod claims;
 mod peers;
+mod released;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -1,16 +1,21 @@
-//! Answers the questions that other nodes send through `peers`.
+//! Answers the requests that other nodes send through `peers`.
 
 pub(crate) mod events;
 pub(crate) mod logins;
+pub(crate) mod released;
 pub(crate) mod stored;
 
 use std::sync::Arc;
 
 use broker_core::Broker;
 use bytes::Bytes;
-use replication::{BoxFuture, PeerAnswer};
+use replication::{
+    BoxFuture, RequestHandler,
+    requests::{CloseRequest, ManagementRequest},
+};
 use serde_json::Value;
-use types::{NodeId, ShortStr};
+use tokio::task::spawn_blocking;
+use types::ShortStr;
 
 use crate::{
     clients::{
@@ -18,108 +23,79 @@ use crate::{
         share::{self, Host},
     },
     definitions::turn::ImportProgress,
-    peers::Question,
+    peers::requests::{clients_of, clients_question, logins_of},
     statistics::Statistics,
-    view::{ClientsOf, question::ClientsQuestion},
+    view::ClientsOf,
 };
 
-/// Answers the questions of other nodes for this one.
-#[derive(Debug)]
-pub struct Answers {
+/// Answers the requests of other nodes for this one.
+#[derive(Clone, Debug)]
+pub struct PeerRequestHandler {
     /// Name of this node.
     pub name: String,
     /// The broker of this node.
     pub broker: Arc<Broker>,
     /// Where this node is with its definitions.
     pub turn: Arc<ImportProgress>,
+    /// What this node has counted, if it counts.
+    pub statistics: Option<Arc<Statistics>>,
 }
 
-/// Answers the questions of other nodes for this one, those for its statistics included.
-#[derive(Debug)]
-pub struct Informed {
-    /// Answers all others.
-    pub answers: Answers,
-    /// What this node has counted.
-    pub statistics: Arc<Statistics>,
+impl RequestHandler<ManagementRequest> for PeerRequestHandler {
+    fn handle(&self, request: ManagementRequest) -> BoxFuture<Bytes> {
+        let handler = self.clone();
+        Box::pin(async move { handler.answer(request).await.unwrap_or_default() })
+    }
 }
 
-impl PeerAnswer for Informed {
-    fn answer(&self, from: NodeId, question: Bytes) -> BoxFuture<Bytes> {
-        let asked = match serde_json::from_slice(&question) {
-            Ok(Question::Statistics(asked)) => asked,
-            Ok(Question::ForgetPast) => {
-                self.statistics.forget_past();
-                return Box::pin(async { encode(&Value::Bool(true)) });
+impl PeerRequestHandler {
+    /// Returns `None` for a request that this node does not understand, or has no statistics for.
+    async fn answer(self, request: ManagementRequest) -> Option<Bytes> {
+        let PeerRequestHandler { name, broker, turn, statistics } = self;
+        let node = broker.config().node.0;
+        let answer: Value = match request {
+            ManagementRequest::AllClients(kind) => all_clients(&name, &broker, clients_of(kind)?).await.into(),
+            ManagementRequest::Clients(request) => {
+                let question = clients_question(request)?;
+                let answer = move || {
+                    share::answer(Host { name: &name, broker: &broker, statistics: statistics.as_deref() }, &question)
+                };
+                return spawn_blocking(answer).await.ok();
             }
-            Ok(Question::Clients(asked)) => {
-                let (Answers { name, broker, .. }, statistics) = (&self.answers, Arc::clone(&self.statistics));
-                return Box::pin(answer_clients(name.clone(), Arc::clone(broker), Some(statistics), asked));
+            ManagementRequest::CloseConnection(CloseRequest { name, reason }) => {
+                broker.close_connection_named(&name, &reason).into()
             }
-            _ => return self.answers.answer(from, question),
+            ManagementRequest::CloseConnectionsOfUser(CloseRequest { name, reason }) => {
+                broker.close_connections_of_user(&ShortStr::copy_from(&name).ok()?, &reason).into()
+            }
+            ManagementRequest::Definitions(_) => turn.stage().as_str().into(),
+            ManagementRequest::Statistics(request) => {
+                let statistics = statistics?;
+                let answer = move || serde_json::to_vec(&statistics.answer(node, &request.into()));
+                return spawn_blocking(answer).await.ok()?.ok().map(Bytes::from);
+            }
+            ManagementRequest::ResetStatistics(_) => {
+                statistics?.forget_past();
+                true.into()
+            }
+            ManagementRequest::Events(request) => events::of_this_node(node, &request.into()),
+            ManagementRequest::Logins(counts) => logins::answer(&broker, logins_of(counts)?),
+            ManagementRequest::LoginCache(request) => return Some(logins::share_cache(&broker, &request)),
+            ManagementRequest::Stored(request) => stored::answer(&broker, request.into()).await,
         };
-        let (statistics, node) = (Arc::clone(&self.statistics), self.answers.broker.config().node);
-        Box::pin(async move {
-            let answering = tokio::task::spawn_blocking(move || serde_json::to_vec(&statistics.answer(node.0, &asked)));
-            answering.await.ok().and_then(Result::ok).map(Bytes::from).unwrap_or_default()
-        })
+        Some(answer.to_string().into())
     }
 }
 
-impl PeerAnswer for Answers {
-    fn answer(&self, _from: NodeId, question: Bytes) -> BoxFuture<Bytes> {
-        let (broker, name, stage) = (Arc::clone(&self.broker), self.name.clone(), self.turn.stage());
-        Box::pin(async move {
-            let what = match serde_json::from_slice(&question) {
-                Ok(Question::Connections) => ClientsOf::Connections,
-                Ok(Question::Channels) => ClientsOf::Channels,
-                Ok(Question::Consumers) => ClientsOf::Consumers,
-                Ok(Question::Close { name, reason }) => {
-                    return encode(&Value::Bool(broker.close_connection_named(&name, &reason)));
-                }
-                Ok(Question::CloseOfUser { user, reason }) => {
-                    let Ok(user) = ShortStr::copy_from(&user) else { return Bytes::new() };
-                    return encode(&broker.close_connections_of_user(&user, &reason).into());
-                }
-                Ok(Question::Clients(question)) => return answer_clients(name, broker, None, question).await,
-                Ok(Question::Definitions) => return encode(&Value::String(stage.as_str().to_owned())),
-                Ok(Question::Events(question)) => {
-                    return encode(&events::of_this_node(broker.config().node.0, &question));
-                }
-                Ok(Question::Logins(what)) => return encode(&logins::answer(&broker, what)),
-                Ok(Question::LoginCache(question)) => return logins::share_cache(&broker, &question),
-                Ok(Question::Stored(question)) => return encode(&stored::answer(&broker, question).await),
-                // Whoever has statistics answers this before.
-                Ok(Question::Statistics(_) | Question::ForgetPast) => return Bytes::new(),
-                Err(error) => {
-                    tracing::warn!(%error, "cannot decode a request from another node, its version may be newer");
-                    return Bytes::new();
-                }
-            };
-            let connections = broker.list_connections().await;
-            let mut clients = clients(what, &name, &connections);
-            if what == ClientsOf::Connections {
-                for (client, connection) in clients.iter_mut().zip(&connections) {
-                    if let Some(secured) = broker.secured(connection.serial) {
-                        add_tls(client, &secured);
-                    }
-                }
+async fn all_clients(name: &str, broker: &Broker, what: ClientsOf) -> Vec<Value> {
+    let connections = broker.list_connections().await;
+    let mut clients = clients(what, name, &connections);
+    if what == ClientsOf::Connections {
+        for (client, connection) in clients.iter_mut().zip(&connections) {
+            if let Some(secured) = broker.secured(connection.serial) {
+                add_tls(client, &secured);
             }
-            encode(&Value::Array(clients))
-        })
+        }
     }
-}
-
-async fn answer_clients(
-    name: String,
-    broker: Arc<Broker>,
-    statistics: Option<Arc<Statistics>>,
-    question: ClientsQuestion,
-) -> Bytes {
-    let answer =
-        move || share::answer(Host { name: &name, broker: &broker, statistics: statistics.as_deref() }, &question);
-    tokio::task::spawn_blocking(answer).await.unwrap_or_default()
-}
-
-fn encode(value: &Value) -> Bytes {
-    Bytes::from(value.to_string())
+    clients
 }

@@ -44,6 +44,7 @@ mod sign_in;
 mod stored;
 mod streams;
 mod trace;
+mod upgrade;
 mod upkeep;
 mod users;
 mod vhosts;
@@ -82,6 +83,7 @@ pub(crate) fn routes() -> Routes {
         attempts::routes(),
         senders::routes(),
         features::routes(),
+        upgrade::routes(),
         upkeep::routes(),
         links::routes(),
         backup::routes(),

@@ -48,7 +48,9 @@ mod view;
 use serde_json::Value;
 use types::FieldTable;
 
-pub use answers::{Answers, Informed};
+pub use answers::PeerRequestHandler;
+#[expect(deprecated, reason = "released paths")]
+pub use answers::released::{Answers, Informed};
 pub use api::backup::RESTORE_MESSAGES_MAX;
 pub use app::SecureListener;
 pub use body_limits::RESTORE_BYTES_MAX;
@@ -77,8 +79,10 @@ pub use view::{
 };
 
 /// The earlier name of [`ClientSelection`].
+#[deprecated(note = "use `ClientSelection`")]
 pub type Wanted = ClientSelection;
 /// The earlier name of [`ImportProgress`].
+#[deprecated(note = "use `ImportProgress`")]
 pub type Turn = ImportProgress;
 
 /// Returns all routes that a node serves over HTTP once it is up, in the order of the reference.

@@ -35,6 +35,7 @@ mod policy;
 mod queue;
 mod quota;
 mod refusal;
+mod released;
 mod reply;
 mod reply_text;
 pub mod senders;
@@ -61,7 +62,6 @@ pub use effective::{
 };
 pub use event::Event;
 pub use exchange::{Exchange, ExchangeKind};
-pub use format::FORMAT_4_LEVEL;
 pub use limits::{ClusterLimit, UserLimit, UserLimits, VhostLimit, VhostLimits};
 pub use machine::{
     ChangedPolicy, Counts, Created, Creator, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed, Record,
@@ -74,7 +74,9 @@ pub use policy::{AppliedPolicies, ApplyTo, Policy, policy_keys};
 pub use queue::{ConnectionId, Home, Queue, QueueType, STATE_QUEUE};
 pub use quota::{Measure, Quota, Quotas, Tenant};
 pub use refusal::{BindingInvalid, ExchangeInvalid, Inequivalence, InvalidArg, LimitReached, Refusal, Resource, Shown};
+#[expect(deprecated, reason = "released paths")]
+pub use released::{FORMAT_4_LEVEL, STREAM_FORMAT_LEVEL};
 pub use reply::{Change, Reply};
-pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, FORMAT_LEVEL as STREAM_FORMAT_LEVEL, StreamSettings, interval_ms};
+pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, StreamSettings, interval_ms};
 pub use user::{HashAlgorithm, PasswordHash, Permissions, TopicPermissions, User};
 pub use vhost::Vhost;

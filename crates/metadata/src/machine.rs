@@ -5,6 +5,7 @@ use std::{
     ops::Bound,
 };
 
+use capabilities::Level;
 use types::{FieldTable, GroupId, QueueId, ShortStr, Timestamp};
 
 use crate::{
@@ -44,7 +45,9 @@ pub struct Machine {
     last_queue_id: u64,
     pub(crate) cluster: Cluster,
     pub(crate) zones: Zones,
-    pub(crate) feature_level: u32,
+    /// The level that a command has enabled; zero when none has.
+    pub(crate) level: Level,
+    pub(crate) is_upgrade_held: bool,
     pub(crate) moves: crate::Moves,
     vhosts: BTreeMap<ShortStr, VhostState>,
     users: BTreeMap<ShortStr, User>,

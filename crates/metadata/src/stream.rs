@@ -2,16 +2,14 @@
 
 pub(crate) mod legacy;
 
+use capabilities::Capability;
 use types::{FieldTable, FieldValue};
 
 use crate::{
-    ClusterCommand, Command, DeclareQueue, InvalidArg, Machine, Queue, QueueType, Refusal, Resource,
+    Command, DeclareQueue, InvalidArg, Machine, Queue, QueueType, Refusal, Resource,
     commands::declare_queue::{self, Action},
     policy::Subject,
 };
-
-/// The feature level at which a cluster has data format 3, with the commands and the state of streams (ADR 0012).
-pub const FORMAT_LEVEL: u32 = 9;
 
 /// The arguments that only streams have. A redeclare must repeat them, beside those of queues.
 pub const ARGUMENTS: [&str; 3] = ["x-max-age", "x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes"];
@@ -72,11 +70,6 @@ impl Queue {
 }
 
 impl Command {
-    /// Returns the command that switches the cluster to data format 3. All members must understand that format.
-    pub fn adopt_stream_format() -> Self {
-        Command::Cluster(ClusterCommand::UseFeatureLevel { level: FORMAT_LEVEL })
-    }
-
     /// Returns whether the command declares a stream.
     pub fn declares_stream(&self) -> bool {
         matches!(self, Command::DeclareQueue(declare) if is_asked(&declare.arguments))
@@ -99,11 +92,6 @@ impl Machine {
         })
     }
 
-    /// Returns whether the cluster has adopted data format 3. That is never undone, and all members understand it.
-    pub fn has_stream_format(&self) -> bool {
-        self.feature_level() >= FORMAT_LEVEL
-    }
-
     /// Returns whether the command would create a stream if the cluster took streams.
     pub fn would_create_stream(&self, command: &Command) -> bool {
         let Command::DeclareQueue(declare) = command else { return false };
@@ -112,7 +100,7 @@ impl Machine {
 
     /// Returns whether a stream can be declared. Earlier in the log streams were refused, and are so when it is replayed.
     pub fn takes_streams(&self) -> bool {
-        self.has_stream_format() || legacy::has_format_2(self)
+        self.has(Capability::StreamMachine) || legacy::has_streams(self)
     }
 }
 

@@ -113,7 +113,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "cluster.hold_upgrade",
-        "Whether to keep nodes downgradable after an upgrade, without the features that older versions lack; set it on all nodes",
+        "Whether to keep nodes downgradable after an upgrade, without the features that older versions lack; one node holds the whole cluster",
     ),
     key(
         "cluster.shards",
@@ -225,7 +225,7 @@ pub(crate) const KEYS: &[Key] = &[
         "auth.one_word_names",
         "Whether a name in a topic permission is one word of the routing key in every protocol, with / for its dots",
     ),
-    key("senders.record", "Whether to store the sender with each message; false also acts as cluster.hold_upgrade"),
+    key("senders.record", "Whether to store the sender with each message; false on all nodes also holds an upgrade"),
     key(
         "senders.key_days",
         "Days after which the key that signs deliveries is rotated; 0: only by quorate ctl keys rotate",

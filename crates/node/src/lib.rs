@@ -31,6 +31,7 @@ mod stall;
 mod supervisor;
 mod threads;
 mod token;
+mod upgrade;
 mod version;
 
 use std::{env, process::ExitCode};

@@ -1,9 +1,11 @@
-//! The tables of the reference that are generated from the code: settings, queue arguments, metrics and HTTP routes.
+//! The tables of the reference that are generated from the code: settings, queue arguments, metrics, HTTP routes and capabilities.
 //! Compares the pages with it, or writes them anew.
 
 mod monitoring;
 
 use std::{env, fmt::Write as _, fs, path::Path};
+
+use capabilities::{Capability, Requirement};
 
 use crate::{config::Config, keys::KEYS, metrics};
 
@@ -97,6 +99,18 @@ fn the_page_of_the_http_api_is_what_the_code_says() {
         (route.heading, row)
     });
     check("http-api.md", &tables("| Method | Path | Description | Access |", rows));
+}
+
+#[test]
+fn the_page_of_versions_is_what_the_code_says() {
+    let rows = Capability::ALL.iter().filter_map(|capability| {
+        let needs = match capability.requirement() {
+            Requirement::Format(format) => format!("format {format}"),
+            Requirement::Level(level) => format!("level {}", level.number()),
+        };
+        Some(format!("| {} | {needs} | {} |", capability.subject(), capability.without()?))
+    });
+    check("versions.md", &table("| Capability | Needs | Until then |", rows));
 }
 
 #[test]

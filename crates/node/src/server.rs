@@ -13,10 +13,10 @@ use anyhow::Context;
 use auth::{LoopbackUsers, Mechanism};
 use broker_core::Broker;
 use links::Links;
-use management::{Answers, Definitions, ImportProgress, Informed, Node, Process, ProductView, Server, Statistics};
+use management::{Definitions, ImportProgress, Node, PeerRequestHandler, Process, ProductView, Server, Statistics};
 use replication::{
     Checkpoints, Counts, Environment, Founder, GroupThreads, Groups, Hints, Joined, Metadata, OwnState, PeerTls,
-    Replication, Resources, Scrub, StartError, Tcp, Timers,
+    Replication, RequestHandlers, Resources, Scrub, StartError, Tcp, Timers,
 };
 use storage::{LogStore, RocksStore, damage};
 use telemetry::{Cause, Shutdown, task::TaskKind};
@@ -38,7 +38,7 @@ use crate::{
     recovery, rejoin, release, scraping,
     senders::Keeper,
     serving::{self, Clients},
-    stall, supervisor, threads, token, version,
+    stall, supervisor, threads, token, upgrade, version,
 };
 
 /// The deadline for shutdown after a storage failure. Each step of the shutdown has a shorter timeout.
@@ -110,9 +110,8 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     let resources = Arc::new(memory::resources(config.resource_limits()));
     watch(&config, &broker, &store, &replication, &resources, &root)?;
     release::watch(&config.kubernetes, &cluster_id, &replication, &root);
-    let answers = Answers { name: config.node.name.clone(), broker: Arc::clone(&broker), turn: Arc::clone(&turn) };
     let links = links(&config, &broker, &replication, &cluster_id)?;
-    replication.answer_with(links.answering(Arc::new(Informed { answers, statistics: Arc::clone(&statistics) })));
+    replication.serve_requests(request_handlers(&config, &broker, &links, &turn, &statistics));
     let is_serving = Arc::new(AtomicBool::new(false));
     let (gauged, formatted) = (Arc::clone(&store), Arc::clone(&store));
     let node = Node {
@@ -128,7 +127,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     front.open_node(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {
         catch_up(&replication, &broker, &statistics).await;
-        become_ready(&config, &broker, &replication, &store, definitions.map(|it| (it, &turn)), &root).await
+        become_ready(&config, &broker, &replication, definitions.map(|it| (it, &turn)), &root).await
     };
     tokio::select! {
         ready = ready => ready?,
@@ -140,6 +139,22 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     prepare_rejoin(&config, &replication)?;
     stop(&store, &replication, &root).await;
     Ok(exit_code(&root))
+}
+
+fn request_handlers(
+    config: &Config,
+    broker: &Arc<Broker>,
+    links: &Arc<links::Links>,
+    turn: &Arc<ImportProgress>,
+    statistics: &Arc<Statistics>,
+) -> RequestHandlers {
+    let management = PeerRequestHandler {
+        name: config.node.name.clone(),
+        broker: Arc::clone(broker),
+        turn: Arc::clone(turn),
+        statistics: Some(Arc::clone(statistics)),
+    };
+    RequestHandlers { links: Some(links.request_handler()), management: Some(Arc::new(management)) }
 }
 
 fn starting_statistics(config: &Config) -> Arc<Statistics> {
@@ -159,11 +174,10 @@ async fn become_ready(
     config: &Config,
     broker: &Arc<Broker>,
     replication: &Replication,
-    store: &Arc<RocksStore>,
     import: Option<(Definitions, &Arc<ImportProgress>)>,
     root: &Shutdown,
 ) -> anyhow::Result<()> {
-    Keeper::new(config, broker, replication, store).start(root).await;
+    tokio::join!(upgrade::start(config, replication, root), Keeper::new(config, broker, replication).start(root));
     management::follow_login_caches(Arc::clone(broker), replication.clone(), root.clone()).await;
     let Some((definitions, turn)) = import else { return Ok(()) };
     Ok(definitions.import(broker, replication, turn).await?)
@@ -252,7 +266,7 @@ async fn join(
     root: &Shutdown,
 ) -> Result<Joined, StartError> {
     let store = Arc::clone(store);
-    let hints = Hints::default().founded(&config.cluster.id).zone(config.node.zone.trim());
+    let hints = Hints::default().founded(&config.cluster.id).zone(config.node.zone.trim()).hold(upgrade::hold(config));
     Joined::join_hinted(hints, settings, peer, store, root.clone(), waits_for).await
 }
 

@@ -253,7 +253,12 @@ fn the_command_line_the_log_the_api_and_the_metrics_name_the_build_whatever_the_
 #[test]
 fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
     let hold = "--cluster-hold-upgrade=true";
-    let cases = [(hold, "data_format_3", 3), (hold, "all", 4), ("--senders-record=false", "named_stream_state", 3)];
+    let cases = [
+        (hold, "data_format_3", 3),
+        (hold, "data_format_4", 4),
+        (hold, "all", 5),
+        ("--senders-record=false", "named_stream_state", 3),
+    ];
     for (setting, flag, format) in cases {
         let cluster = Cluster::new(1);
         let node = cluster.run(0, Command::new(BINARY).args(["server", setting]));
@@ -274,4 +279,37 @@ fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
             wait(|| cluster.api(0, "GET /.well-known/jwks.json"), |keys| keys.contains("kid"));
         }
     }
+}
+
+#[test]
+fn one_node_holds_the_upgrade_until_it_is_finished_and_a_stored_hold_outlasts_a_restart() {
+    let cluster = Cluster::new(2);
+    let holder = cluster.run(0, Command::new(BINARY).args(["server", "--cluster-hold-upgrade=true"]));
+    let other = cluster.start(1);
+    (0..2).for_each(|node| cluster.wait_until_ready(node));
+    let status = || serde_json::from_str::<serde_json::Value>(&cluster.api(1, "GET /api/upgrade")).unwrap();
+    let upgrade = |command: &str| cluster.ctl(1, &["upgrade", command]);
+
+    // A node is ready only after a switch that is due, so this one would have been made.
+    let held = wait(status, |status| status["waiting"].is_null());
+    assert_eq!((&held["state"], &held["data_format"]), (&"held".into(), &1.into()), "{held}");
+    let (_, shown) = cluster.ctl(1, &["--format", "table", "status"]);
+    let version = env!("CARGO_PKG_VERSION");
+    assert!(shown.contains(&format!("node0: {version}, node1: {version}\n")), "{shown}");
+    assert!(shown.contains("held by the settings of node0; `quorate ctl upgrade finish`"), "{shown}");
+    let (is_done, said) = upgrade("hold");
+    assert!(!is_done && said.contains("QUORATE_CLUSTER_HOLD_UPGRADE=true"), "{said}");
+
+    let (is_done, said) = upgrade("finish");
+    assert!(is_done && said.contains("data format 5"), "{said}");
+    wait(|| cluster.api(0, "GET /metrics"), |metrics| metrics.contains("\nquorate_storage_data_format 5\n"));
+    assert!(upgrade("hold").0);
+
+    drop((holder, other));
+    let _nodes = [cluster.start(0), cluster.start(1)];
+    (0..2).for_each(|node| cluster.wait_until_ready(node));
+    let (_, said) = upgrade("status");
+    assert!(said.ends_with("data format 5, upgrade held by `quorate ctl upgrade hold`\n"), "{said}");
+    let (_, said) = upgrade("finish");
+    assert!(said.ends_with("data format 5, upgrade finished\n"), "{said}");
 }

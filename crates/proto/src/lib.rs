@@ -10,6 +10,7 @@
 pub mod chunk;
 mod error;
 pub mod metadata;
+pub mod requests;
 mod stream_command;
 pub mod stream_query;
 

@@ -20,10 +20,13 @@ mod sessions;
 mod streams;
 #[path = "golden/transactions.rs"]
 mod transactions;
+#[path = "golden/upgrade.rs"]
+mod upgrade;
 
 use std::{fs, path::PathBuf};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use capabilities::DataFormat;
 use proptest::{
     strategy::{Strategy, ValueTree},
     test_runner::TestRunner,
@@ -275,7 +278,7 @@ fn target_sets_and_the_feature_level_that_allows_them_are_written_and_read_as_ev
     for command in &commands {
         machine.apply(command, Timestamp(1));
     }
-    assert_eq!(machine.feature_level(), 8, "the level never falls");
+    assert_eq!(machine.level_in_use().number(), 8, "the level never falls");
     let snapshot = meta::encode_snapshot(&machine);
     let mut written = vec![chunk::encode_with_target_sets(&wide)];
     written.extend(commands.iter().map(meta::encode_command).chain(snapshot.iter().map(|(_, part)| part.clone())));
@@ -439,7 +442,7 @@ fn commands_for_lost_messages_and_the_state_after_them_are_written_and_read_as_e
         let at = At { index, proposed_at: Timestamp(1000) };
         machine.apply_entry(at, std::slice::from_ref(chunk), &mut Outcome::default());
     }
-    let mut parts = vec![chunk::encode(&written[3]), meta::encode_command(&metadata::Command::adopt_format_4())];
+    let mut parts = vec![chunk::encode(&written[3]), meta::encode_command(&metadata::Command::adopt(DataFormat::V4))];
     parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
     let kept = golden("format-4-lost.bin", &parts);
     assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[3]));

@@ -3,6 +3,7 @@
 use amqp10_codec::{Error, Map, Modified, Outcome, condition};
 use amqp10_connection::{LinkId, Receipt, Settlement};
 use broker_core::request::{Annotate, Call, Credit, Disposition, Request, Settled, SettledList};
+use capabilities::Capability;
 use message::Annotations;
 use types::{SeqRange, ShortStr};
 
@@ -130,7 +131,9 @@ impl Amqp10Connection {
         let failed = modified.delivery_failed;
         if !modified.undeliverable_here {
             Disposition::Requeue { failed }
-        } else if modified.message_annotations.is_empty() && self.broker.read_metadata().has_format_4() {
+        } else if modified.message_annotations.is_empty()
+            && self.broker.read_metadata().has(Capability::DeclinedMessages)
+        {
             Disposition::Decline { failed }
         } else {
             // RabbitMQ's clients send this to discard a message with annotations.

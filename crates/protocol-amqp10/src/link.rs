@@ -8,6 +8,7 @@ use broker_core::{
     FailureKind, FlowResponse, Response,
     request::{Call, Request},
 };
+use capabilities::{Capability, Missing};
 use message::Layout;
 use types::ShortStr;
 
@@ -65,9 +66,7 @@ impl Amqp10Connection {
     pub(crate) fn on_attach(&mut self, id: LinkId, attach: Box<Attach>) {
         self.links.insert(id, Link { description: Description::new(&attach), ..Link::default() });
         let step = if self.core.client_mut().record_layout() != Layout::FormatByte {
-            let description =
-                "AMQP 1.0 needs data format 3: upgrade all nodes, and enable the feature flag data_format_3";
-            Err(Error::new(condition::PRECONDITION_FAILED, description))
+            Err(Error::new(condition::PRECONDITION_FAILED, Missing::from(Capability::Amqp10).to_string()))
         } else if attach.role == amqp10_codec::Role::Sender {
             self.attach_target(id, attach)
         } else {

@@ -2,6 +2,7 @@
 
 use amqp10_codec::address::{Address, InvalidAddress};
 use broker_core::request::{Call, DeclareQueue, Request};
+use capabilities::Capability;
 use types::{FieldValue, ShortStr};
 
 use crate::{Amqp10Connection, errors, link::Step, target::TOPICS};
@@ -31,7 +32,7 @@ impl Amqp10Connection {
             |part: &str| if part.is_empty() { Err(InvalidAddress::EmptyName) } else { Ok(ShortStr::truncated(part)) };
         if let Some(topic) = whole.strip_prefix(TOPIC_PREFIX) {
             // Older versions keep the prefix in the keys of their messages and subscriptions.
-            let has_old_nodes = is_topic && !self.broker.read_metadata().has_format_4();
+            let has_old_nodes = is_topic && !self.broker.read_metadata().has(Capability::BareTopicNames);
             let keeps_prefix = has_old_nodes || self.has_other_subscribers(whole.as_bytes(), topic.as_bytes());
             let key = if keeps_prefix { &whole } else { topic };
             return Ok(Node { address: Address::Name(name(key)?), is_topic: true, topic_of_queue: None });

@@ -10,6 +10,7 @@ use broker_core::{
     subscriptions::ARGUMENT,
 };
 use bytes::{BufMut, Bytes, BytesMut};
+use capabilities::Capability;
 use message::amqp10::{Value, put};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use types::{FieldTable, FieldValue, ShortStr};
@@ -222,7 +223,7 @@ impl Amqp10Connection {
     /// Returns whether a durable subscriber may end its predecessor, whose connection may be dead (part 2, section 2.6.1).
     fn may_take_over(&self, queue: &ShortStr) -> bool {
         let is_own = self.links.values().any(|link| link.subscription.as_ref() == Some(queue));
-        !is_own && self.broker.read_metadata().has_format_4()
+        !is_own && self.broker.read_metadata().has(Capability::SubscriptionTakeover)
     }
 }
 

@@ -6,6 +6,8 @@ use std::{
     collections::{BTreeMap, BinaryHeap, binary_heap::PeekMut},
 };
 
+use capabilities::Capability;
+
 use crate::{Machine, Overflow, lanes::Lanes, queue::Queue, sessions::Sessions};
 
 impl Machine {
@@ -43,7 +45,7 @@ impl Machine {
             }
             stream.consumers().for_each(|consumer| sessions.insert(consumer.session, id));
         }
-        if self.has_stream_format && self.has_legacy_streams() {
+        if self.has(Capability::StreamMachine) && self.has_legacy_streams() {
             return Err("streams of data format 2 are left after the switch".to_owned());
         }
         if let Some(id) = self.ended.iter().find(|id| self.queues.contains_key(id) || self.is_stream(**id)) {

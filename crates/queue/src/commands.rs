@@ -35,6 +35,7 @@ mod stop_deliveries;
 mod tick;
 mod touch;
 
+use capabilities::Capability;
 use types::{ConsumerKey, QueueId, SeqRange, SessionId};
 
 use crate::{Command, Enqueue, Machine, Outcome, Reply, moves, queue::Verdict, streams, transactions};
@@ -61,7 +62,7 @@ impl Scope {
 /// Applies one command. A command that is refused changes nothing.
 #[expect(clippy::too_many_lines, reason = "one arm for each command")]
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out: &mut Outcome) -> Reply {
-    if machine.has_stream_format
+    if machine.has(Capability::StreamMachine)
         && let Some(reply) = streams::apply_shared(machine, scope, command, out)
     {
         return reply;
@@ -112,11 +113,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Forget { queues } => forget::apply(machine, queues),
         Command::SettleDead { queue, ranges } => settle_dead::apply(machine, *queue, ranges, out),
         Command::RetryDead { queue, ranges } => retry_dead::apply(machine, *queue, ranges, out),
-        Command::AdoptStreamFormat => {
-            machine.adopt_stream_format(out);
-            Reply::Done
-        }
-        Command::AdoptFormat4 => machine.adopt_format_4(out),
+        Command::AdoptStreamFormat | Command::AdoptFormat4 => machine.switch(command, out),
         Command::Stream(command) => streams::apply(machine, scope, command, out),
         Command::StopDeliveries { queue, number, keep_up_to } => {
             stop_deliveries::apply(machine, scope, *queue, *number, *keep_up_to, out)

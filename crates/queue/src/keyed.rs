@@ -8,6 +8,7 @@ mod listing;
 mod retained;
 mod seek;
 
+use capabilities::Capability;
 use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 
 pub use self::command::{
@@ -85,7 +86,7 @@ impl Keyed {
         let Some(mut client) = self.clients.remove(id.as_bytes()) else { return };
         if let Some(will) = client.will.take() {
             let letters = letters.get_or_insert_default();
-            if work.has_format_4 {
+            if work.format.has(Capability::WillNotes) {
                 client.notes.insert(clients::WILL_LETTER, letters.next_number.to_be_bytes().to_vec().into());
             }
             self.publish(*will, letters, work);

@@ -17,6 +17,7 @@ mod commands;
 mod config;
 mod consumers;
 mod cost;
+mod format;
 mod held;
 mod index;
 mod keyed;
@@ -52,6 +53,7 @@ pub use commands::restart::Restart;
 pub use config::{
     DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, RetryKind,
 };
+pub use format::GROUP_FORMAT_LATEST;
 pub use index::{COLUMNS_MAX, Label, LabelJob, LabelRound, Labels, Scan, Selector};
 pub use keyed::{
     Claim, ClientInfo, ClientPage, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained,

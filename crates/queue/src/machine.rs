@@ -12,6 +12,7 @@ use std::{
     sync::Arc,
 };
 
+use capabilities::DataFormat;
 use types::{NodeId, QueueId, SessionId, Timestamp};
 
 use crate::{
@@ -58,7 +59,7 @@ pub struct Machine {
     pub(crate) queues: BTreeMap<QueueId, Arc<Queue>>,
     /// Empty until the group adopts data format 3.
     pub(crate) streams: stream::Machine,
-    pub(crate) has_stream_format: bool,
+    pub(crate) format: DataFormat,
     pub(crate) sessions: Sessions,
     pub(crate) producers: Producers,
     pub(crate) live: LiveCounts,
@@ -240,7 +241,6 @@ impl Machine {
         out: &mut Outcome,
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
-        let has_format_4 = self.has_format_4();
         let queue = Arc::make_mut(self.queues.get_mut(&id)?);
         let mut context = Work {
             id,
@@ -252,7 +252,7 @@ impl Machine {
             dead_letters: &mut out.dead_letters,
             dropped: &mut out.dropped,
             is_node_loss: self.is_node_loss,
-            has_format_4,
+            format: self.format,
             duplicates: &mut out.duplicates,
             buried: queue.index.is_some().then(Vec::new),
         };

@@ -11,6 +11,7 @@ mod transit;
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
+use capabilities::Capability;
 use types::QueueId;
 
 pub use self::export::Export;
@@ -140,7 +141,7 @@ impl Machine {
 }
 
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, step: &Move, out: &mut Outcome) -> Result<Reply, Refusal> {
-    machine.adopt_stream_format(out);
+    machine.adopt(Capability::QueueMoves, out);
     match *step {
         Move::Stage { attempt, bytes } => return machine.stage(attempt, scope, bytes, out).map(Reply::Staged),
         Move::Freeze { attempt, queue } => machine.freeze(attempt, queue, out)?,

@@ -28,6 +28,7 @@ use std::{
     sync::Arc,
 };
 
+use capabilities::{Capability, DataFormat};
 use stream::Index;
 use types::{ConsumerKey, QueueId, SeqRange, SessionId, Timestamp};
 
@@ -146,7 +147,7 @@ pub(crate) struct Work<'a> {
     pub(crate) dropped: &'a mut BTreeMap<(QueueId, DeathReason), u64>,
     /// Set after [`Command::NodeLoss`](crate::Command::NodeLoss).
     pub(crate) is_node_loss: bool,
-    pub(crate) has_format_4: bool,
+    pub(crate) format: DataFormat,
     /// Counts messages that are dropped as duplicates.
     pub(crate) duplicates: &'a mut u64,
     /// Collects the positions of messages that die, if the queue has an index.
@@ -330,7 +331,7 @@ impl Queue {
     /// Cancels a consumer, and returns all messages that it holds.
     pub(crate) fn expel(&mut self, slot: u32, reason: CancelReason, work: &mut Work<'_>) {
         let consumer = self.consumers.get_mut(slot);
-        consumer.notice = work.has_format_4.then_some(reason);
+        consumer.notice = work.format.has(Capability::TimeoutNotices).then_some(reason);
         work.cancelled.push(Cancelled { consumer: consumer.key, queue: work.id, reason });
         self.detach_slot(slot, work.now);
         let all = SeqRange { first: 0, last: u64::MAX };

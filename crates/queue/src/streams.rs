@@ -3,6 +3,7 @@
 
 mod read;
 
+use capabilities::Capability;
 use stream::{Batch, Context, References};
 use types::{QueueId, SessionId};
 
@@ -58,7 +59,7 @@ impl Machine {
 /// Applies a command of the stream machine. Only a node that knows of the cluster's switch proposes one, so the first
 /// switches the group.
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &stream::Command, out: &mut Outcome) -> Reply {
-    machine.adopt_stream_format(out);
+    machine.adopt(Capability::StreamMachine, out);
     let id = command.stream();
     if matches!(command, stream::Command::Create { .. }) {
         if machine.ended.contains(&id) {

@@ -12,6 +12,7 @@ use std::{
     sync::Arc,
 };
 
+use capabilities::Capability;
 use types::{QueueId, Timestamp};
 
 pub use self::command::{
@@ -128,8 +129,7 @@ impl Machine {
 }
 
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, step: &TransactionStep, out: &mut Outcome) -> Reply {
-    // The leader may not have switched the group yet.
-    machine.adopt_format_4(out);
+    machine.adopt(Capability::AtomicCommits, out);
     match step {
         TransactionStep::Commit(changes) => {
             let header = TransactionHeader::default();

@@ -4,9 +4,11 @@
 //! [`PeerAsk`]. It implements [`Sessions`] and [`MetadataObserver`], through which replication reports what the groups
 //! have decided.
 
-use std::{collections::BTreeMap, future::Future, pin::Pin, time::Duration};
+use std::{collections::BTreeMap, future::Future, pin::Pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use capabilities::{Capability, Missing, Requirement};
+use proto::requests::{LinkRequest, ManagementRequest, PeerRequest, released};
 use queue::{Cancelled, Command, DeadLetter, DeathReason, QueueEnded};
 use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId};
 
@@ -24,6 +26,9 @@ pub enum AckOrder {
 }
 
 /// Takes commands for the queues of a group, on whichever node the group's leader is.
+///
+/// The default methods are for test doubles without terms, moves or streams, and are wrong for a real cluster. An implementation
+/// or wrapper that serves one has `#[deny(clippy::missing_trait_methods)]`.
 pub trait Groups: Send + Sync + 'static {
     /// Sends a session's commands to a group, with the message records that they name by slot.
     ///
@@ -375,20 +380,52 @@ impl AlarmKind {
     }
 }
 
-/// Asks other nodes questions for administration, such as a listing of what lives on every node.
+/// Sends requests for administration to other nodes, such as for a listing of what lives on every node.
 pub trait PeerAsk: Send + Sync + 'static {
     /// Returns all nodes of the cluster, this one included.
     fn nodes(&self) -> Vec<NodeId>;
 
-    /// Sends a question to a node (this one included), and waits for the answer for at most `limit`. Question and
-    /// answer have at most [`ASK_BYTES_MAX`] bytes each.
+    /// Sends a request to a node (this one included), and waits for the answer for at most `limit`. Request and answer have
+    /// at most [`ASK_BYTES_MAX`] bytes each. A node whose version lacks the request answers with no bytes.
     ///
     /// # Errors
     /// When there is no answer.
+    #[expect(deprecated, reason = "implementations of earlier releases have only that method")]
+    fn request(&self, node: NodeId, request: PeerRequest, limit: Duration) -> BoxFuture<Result<Bytes, AskError>> {
+        self.ask(node, released::encode(&request), limit)
+    }
+
+    /// Does as [`PeerAsk::request`], with a request in the encodings of earlier releases.
+    ///
+    /// # Errors
+    /// When there is no answer.
+    #[deprecated(note = "use `request`")]
     fn ask(&self, node: NodeId, question: Bytes, limit: Duration) -> BoxFuture<Result<Bytes, AskError>>;
 }
 
-/// Answers the questions that nodes [ask](PeerAsk) each other for administration.
+/// Answers one family of the [requests](PeerAsk::request) of other nodes.
+pub trait RequestHandler<R>: Send + Sync + 'static {
+    /// Returns the answer. The future is dropped when nobody waits for the answer any more.
+    fn handle(&self, request: R) -> BoxFuture<Bytes>;
+}
+
+/// The handlers of the requests that are not about Raft itself. A request without a handler is answered with no bytes.
+#[derive(Clone, Default)]
+pub struct RequestHandlers {
+    /// Answers for shovels and federation.
+    pub links: Option<Arc<dyn RequestHandler<LinkRequest>>>,
+    /// Answers for the HTTP API.
+    pub management: Option<Arc<dyn RequestHandler<ManagementRequest>>>,
+}
+
+impl std::fmt::Debug for RequestHandlers {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RequestHandlers").finish_non_exhaustive()
+    }
+}
+
+/// Answers requests in the encodings of earlier releases.
+#[deprecated(note = "use `RequestHandler`")]
 pub trait PeerAnswer: Send + Sync + 'static {
     /// Returns the answer to a question of the node `from`. The future is dropped when nobody waits for the answer any
     /// more.
@@ -466,32 +503,75 @@ pub trait Metadata: Send + Sync + 'static {
     /// Locks the metadata for reading, as far as this node has applied it. The guard must not be held across an await.
     fn read(&self) -> parking_lot::RwLockReadGuard<'_, metadata::Machine>;
 
-    /// Returns a description of a member whose version cannot match patterns with look-around; `None` when there is
-    /// none. Such patterns must not be proposed until that member is upgraded.
+    /// Checks that the cluster can use a capability. Nothing that needs it may be proposed otherwise.
+    ///
+    /// # Errors
+    /// When its data format or a member lacks it.
+    fn require(&self, capability: Capability) -> Result<(), Missing> {
+        let has_format = self.read().has(capability);
+        require(capability, has_format, |requirement| self.member_without(requirement))
+    }
+
+    /// Describes a member that keeps the cluster from meeting a requirement; `None` when there is none. For a level, that is a
+    /// member which is known to be older. For a format that the cluster lacks, it is also one that is silent.
+    ///
+    /// The default asks the methods that implementations had in earlier releases.
+    #[expect(deprecated, reason = "those implementations keep their effect")]
+    fn member_without(&self, requirement: Requirement) -> Option<String> {
+        let is = |capability: Capability| requirement == capability.requirement();
+        match requirement {
+            _ if is(Capability::LookAround) => self.without_look_around(),
+            _ if is(Capability::Argon2id) => self.without_argon2id(),
+            _ if is(Capability::Senders) => self.without_senders(),
+            _ if is(Capability::StreamMachine) => self.without_stream_format(),
+            Requirement::Format(_) => self.without_format_4(),
+            Requirement::Level(_) => None,
+        }
+    }
+
+    /// Describes a member that cannot match patterns with look-around.
+    #[deprecated(note = "use `member_without`")]
     fn without_look_around(&self) -> Option<String> {
         None
     }
 
-    /// Returns a description of a member whose version cannot read password hashes of argon2id; `None` when there is
-    /// none. No command with such a hash may be proposed until that member is upgraded.
+    /// Describes a member that cannot read password hashes of argon2id.
+    #[deprecated(note = "use `member_without`")]
     fn without_argon2id(&self) -> Option<String> {
         None
     }
 
-    /// Returns a description of a member that may be unable to read the senders of messages; `None` when there is none.
+    /// Describes a member that may be unable to read the senders of messages.
+    #[deprecated(note = "use `member_without`")]
     fn without_senders(&self) -> Option<String> {
         None
     }
 
-    /// Returns a description of a member that may be unable to read data format 3; `None` when there is none. Until then
-    /// [`metadata::Command::adopt_stream_format`] must not be proposed.
+    /// Describes a member that may be unable to read data format 3.
+    #[deprecated(note = "use `member_without`")]
     fn without_stream_format(&self) -> Option<String> {
         None
     }
 
-    /// Does as [`Metadata::without_stream_format`], for data format 4 and [`metadata::Command::adopt_format_4`].
+    /// Describes a member that may be unable to read data format 4.
+    #[deprecated(note = "use `member_without`")]
     fn without_format_4(&self) -> Option<String> {
         None
+    }
+}
+
+/// Implements [`Metadata::require`]. `has_format` says whether the cluster's data format has the capability.
+pub(crate) fn require(
+    capability: Capability,
+    has_format: bool,
+    member_without: impl FnOnce(Requirement) -> Option<String>,
+) -> Result<(), Missing> {
+    if has_format {
+        return Ok(());
+    }
+    match (capability.requirement(), member_without(capability.requirement())) {
+        (Requirement::Level(_), None) => Ok(()),
+        (_, member) => Err(Missing { capability, member }),
     }
 }
 
@@ -501,7 +581,7 @@ pub struct StreamPage {
     /// The offset of the first.
     pub offset: u64,
     /// Their records, which all readers of that place share.
-    pub records: std::sync::Arc<[Bytes]>,
+    pub records: Arc<[Bytes]>,
 }
 
 /// A page of a stream, with the batches in which its messages came.
@@ -510,7 +590,7 @@ pub struct StreamBatches {
     /// The messages.
     pub page: StreamPage,
     /// The offset behind each batch, and its time.
-    pub ends: std::sync::Arc<[(u64, types::Timestamp)]>,
+    pub ends: Arc<[(u64, types::Timestamp)]>,
     /// The offset at which the stream's last batch begins.
     pub last_batch: u64,
 }

@@ -74,6 +74,19 @@ impl Config {
 pub struct Hints {
     pub(crate) founded: String,
     pub(crate) zone: ShortStr,
+    pub(crate) hold: Hold,
+}
+
+/// How the settings of a node hold an upgrade. An operator can finish it all the same.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Hold {
+    /// The node switches the cluster to each data format that all members read.
+    #[default]
+    None,
+    /// The node leaves that to the others, so the upgrade is held only if all of them have a hold.
+    Node,
+    /// No node switches the data format by itself.
+    Cluster,
 }
 
 impl Hints {
@@ -89,6 +102,12 @@ impl Hints {
     #[must_use]
     pub fn zone(self, zone: &str) -> Self {
         Hints { zone: ShortStr::truncated(zone), ..self }
+    }
+
+    /// Sets how the node holds an upgrade.
+    #[must_use]
+    pub fn hold(self, hold: Hold) -> Self {
+        Hints { hold, ..self }
     }
 }
 
@@ -209,8 +228,8 @@ impl Timers {
             enable_leader_restore: Some(false),
             max_payload_entries: 64,
             max_append_entries: Some(512),
-            api_batch_capacity: 256,
-            api_batch_linger_ms: 0,
+            api_batch_capacity: Some(256),
+            api_batch_linger_ms: Some(0),
             // Entries are batches already: send each at once.
             broadcast_submitted_on_append: Some(true),
             // Checkpoints and purges are asked for by the group's supervisor.

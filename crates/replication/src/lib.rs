@@ -29,7 +29,6 @@ pub mod clock;
 mod cluster;
 mod config;
 mod environment;
-mod features;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 #[cfg(test)]
@@ -47,30 +46,35 @@ mod raft_types;
 mod rounds;
 mod witness;
 
+#[expect(deprecated, reason = "a released path")]
+pub use api::PeerAnswer;
 pub use api::{
     ASK_BYTES_MAX, AckOrder, AlarmKind, Answer, AppliedChange, AskError, BoxFuture, ChunkReplies, Counts,
     DeadLetterBatch, DeliveredRecord, Groups, Metadata, MetadataObserver, MetadataUnavailable, Pace, PeekedRecords,
-    PeerAnswer, PeerAsk, SessionDelivery, Sessions, StoredEntries, StreamBatches, StreamPage,
+    PeerAsk, RequestHandler, RequestHandlers, SessionDelivery, Sessions, StoredEntries, StreamBatches, StreamPage,
 };
 pub use clock::Clock;
+#[expect(deprecated, reason = "a released path")]
+pub use cluster::recover::members_up;
 pub use cluster::{
     founding::{FoundingError, Identity},
     majority::LostMajority,
     rebuild::{Replaceable, is_replaceable, references_of},
-    recover::{RecoverError, Recovered, members_up, members_up_in, recover_lost_majority, recover_with_survivors},
+    recover::{RecoverError, Recovered, members_up_in, recover_lost_majority, recover_with_survivors},
     restore::{self},
 };
-pub use config::{Checkpoints, Config, Founder, Hints, Scrub, Timers};
+pub use config::{Checkpoints, Config, Founder, Hints, Hold, Scrub, Timers};
 pub use environment::{Environment, GroupThreads, Listening, Network, PeerTls, Tcp};
 #[doc(no_inline)]
 pub use injected_bugs as mutation;
 pub use meta::members::OwnState;
 pub use node::{
     Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, DiskReport, Disks, GroupRecovery,
-    GroupStatus, IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MoveTarget, NodeStatus,
-    RecoveryPlan, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, ScrubProgress, ScrubStatus,
-    StartError, StuckReplicas,
+    GroupStatus, IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MemberVersion, MoveTarget,
+    NodeStatus, RecoveryPlan, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, ScrubProgress,
+    ScrubStatus, StartError, StuckReplicas, UpgradeStatus,
 };
 pub use peers::history::Reverted;
+pub use proto::requests;
 pub use queues::settings::{create_command, queue_config};
 pub use witness::{EntryId, MachineState, Witness};

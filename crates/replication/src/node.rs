@@ -1,7 +1,6 @@
 //! The replication of one node: its groups, its links to other nodes, and what the broker sees of both.
 
 mod admin;
-mod answers;
 mod backup;
 mod disks;
 mod figures;
@@ -21,8 +20,10 @@ mod progress;
 mod quorum;
 mod reconciler;
 mod recovery;
+mod released;
 mod replaceable;
 mod replicas;
+mod requests;
 mod resolver;
 mod resources;
 mod routes;
@@ -32,6 +33,7 @@ mod start;
 mod stored;
 mod streams;
 mod subscribers;
+mod upgrade;
 mod zones;
 
 use std::{
@@ -44,6 +46,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::{Capability, DataFormat, Requirement};
 use parking_lot::{Mutex, RwLock};
 use queue::Command;
 use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SessionId, ShortStr};
@@ -62,6 +65,7 @@ pub use self::{
     replicas::ReplicaState,
     resources::{Amount, LimitBytes, ResourceLimits, Resources},
     scrub::{ScrubProgress, ScrubStatus},
+    upgrade::{MemberVersion, UpgradeStatus},
 };
 use self::{
     looks::{Looks, Request},
@@ -70,8 +74,8 @@ use self::{
 };
 use crate::{
     api::{
-        self, AlarmKind, AppliedChange, AskError, BoxFuture, Groups, Metadata, MetadataUnavailable, Pace, PeerAnswer,
-        PeerAsk, Sessions, StoredEntries, StreamBatches, StreamPage,
+        self, AlarmKind, AppliedChange, BoxFuture, Groups, Metadata, MetadataUnavailable, Pace, Sessions,
+        StoredEntries, StreamBatches, StreamPage,
     },
     clock::Clock,
     cluster::{
@@ -79,7 +83,6 @@ use crate::{
         majority::{LostMajority, Majorities},
     },
     config::Config,
-    features::Features,
     meta::{
         machine::{MetaMachine, MetaState},
         members::Members,
@@ -99,7 +102,7 @@ const VISITED_AT_ONCE: usize = 256;
 
 /// The replication of one running node. Clones share it.
 ///
-/// The broker uses it through the traits [`Groups`], [`Metadata`], [`Counts`](api::Counts) and [`PeerAsk`]. Its own
+/// The broker uses it through the traits [`Groups`], [`Metadata`], [`Counts`](api::Counts) and [`PeerAsk`](api::PeerAsk). Its own
 /// methods are for the node that runs it, and for administration.
 #[derive(Clone)]
 pub struct Replication(Arc<Inner>);
@@ -150,9 +153,8 @@ struct Inner {
     recovery: recovery::State,
     streams: streams::Streams,
     scrubber: scrub::Scrubber,
-    /// Whether the data directory is marked as of format 4.
-    has_format_4: AtomicBool,
-
+    /// The format to which this run has raised the data directory.
+    marked_format: Mutex<DataFormat>,
     caches: Arc<CacheBudget>,
     rounds: Rounds,
     /// Peers that lead groups and were told of the pace of this node's sessions since the link to them came up.
@@ -234,13 +236,6 @@ impl Replication {
         self.0.alarms.standing()
     }
 
-    /// Sets who answers the questions of other nodes. Until then the questions are refused, because the node is
-    /// starting. A second call changes nothing.
-    pub fn answer_with(&self, answers: Arc<dyn PeerAnswer>) {
-        let inner = Arc::downgrade(&self.0);
-        self.0.asking.answer_with(Arc::new(answers::Answers { inner, others: answers }));
-    }
-
     /// Updates the gauge of the groups that this node leads.
     pub fn refresh_metrics(&self) {
         let led = self.0.shards.read().values().filter(|group| group.is_leader()).count();
@@ -281,6 +276,7 @@ impl Inner {
     }
 }
 
+#[deny(clippy::missing_trait_methods)]
 impl Groups for Replication {
     fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
         let is_silent = self.0.is_silent_memory(group);
@@ -489,13 +485,12 @@ impl Replication {
 impl Metadata for Replication {
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {
         let meta = &self.0.meta;
-        let first = match &command {
-            _ if self.0.is_switch_due_before(&command) => Some(metadata::Command::adopt_stream_format()),
+        let first = self.0.switch_due_before(&command).or_else(|| match &command {
             metadata::Command::DeclareQueue(declare) if declare.replicas.is_some() => {
                 self.0.members.record_command().map(metadata::Command::Cluster)
             }
             _ => None,
-        };
+        });
         let first = first.map(|first| meta.change(&first));
         let change = meta.change(&command);
         Box::pin(async move {
@@ -511,24 +506,28 @@ impl Metadata for Replication {
         self.0.meta.read()
     }
 
+    fn member_without(&self, requirement: Requirement) -> Option<String> {
+        self.0.member_without(requirement)
+    }
+
     fn without_look_around(&self) -> Option<String> {
-        self.0.older(Features::LOOK_AROUND)
-    }
-
-    fn without_senders(&self) -> Option<String> {
-        self.0.without_senders()
-    }
-
-    fn without_stream_format(&self) -> Option<String> {
-        self.0.without_stream_format()
-    }
-
-    fn without_format_4(&self) -> Option<String> {
-        self.0.without_level(Features::FORMAT_4)
+        self.member_without(Capability::LookAround.requirement())
     }
 
     fn without_argon2id(&self) -> Option<String> {
-        self.0.older(Features::ARGON2ID)
+        self.member_without(Capability::Argon2id.requirement())
+    }
+
+    fn without_senders(&self) -> Option<String> {
+        self.member_without(Capability::Senders.requirement())
+    }
+
+    fn without_stream_format(&self) -> Option<String> {
+        self.member_without(Capability::StreamMachine.requirement())
+    }
+
+    fn without_format_4(&self) -> Option<String> {
+        self.member_without(Capability::LostMessages.requirement())
     }
 }
 
@@ -550,35 +549,8 @@ impl api::Counts for Replication {
     }
 }
 
-impl PeerAsk for Replication {
-    fn nodes(&self) -> Vec<NodeId> {
-        self.0.members.nodes()
-    }
-
-    fn ask(&self, node: NodeId, question: Bytes, limit: Duration) -> BoxFuture<Result<Bytes, AskError>> {
-        let asking = Arc::clone(&self.0.asking);
-        Box::pin(async move { asking.ask(node, question, limit).await })
-    }
-}
-
 /// Figures of single queues.
 impl Replication {
-    /// Returns whether another node can be asked what its clients do. One of an older version would log that it does not
-    /// understand the question.
-    pub fn tells_statistics(&self, node: NodeId) -> bool {
-        self.0.liveness.understands(node, Features::STATISTICS)
-    }
-
-    /// Returns whether another node can be asked for its cached logins.
-    pub fn shares_logins(&self, node: NodeId) -> bool {
-        self.0.liveness.understands(node, Features::FORMAT_4)
-    }
-
-    /// Returns whether another node can be asked for its publishers and consumers of streams.
-    pub fn lists_stream_clients(&self, node: NodeId) -> bool {
-        self.0.liveness.understands(node, Features::STREAM_FORMAT)
-    }
-
     /// Calls `visit` with the figures of each queue of which this node has a replica, and of those in its memory. The
     /// groups go on meanwhile: their machines are locked for some hundred queues at a time.
     pub fn visit_queues(&self, visit: &mut dyn FnMut(GroupId, QueueId, &queue::QueueStats)) {

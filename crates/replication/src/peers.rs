@@ -6,6 +6,7 @@
 //! clients, and hands them on.
 
 pub(crate) mod alarms;
+pub(crate) mod announcement;
 pub(crate) mod answers;
 pub(crate) mod ask;
 pub(crate) mod counts;
@@ -36,6 +37,7 @@ pub(crate) struct Local {
     pub cluster_id: bytes::Bytes,
     pub node: types::NodeId,
     pub boot: u64,
+    pub hold: crate::config::Hold,
 }
 
 /// Version of the protocol between nodes.

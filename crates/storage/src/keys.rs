@@ -10,31 +10,18 @@
 //!
 //! The numbers here are on disks: they are added to, never changed or used again.
 
+use capabilities::DataFormat;
 use types::GroupId;
 
 use crate::Error;
 
-/// Version of all layouts in this file.
-pub(crate) const FORMAT: u32 = 1;
-/// The same layouts, with message records that may have stamps.
-pub(crate) const FORMAT_STAMPED: u32 = 2;
-/// The same layouts, with log entries that may have target sets.
-pub(crate) const FORMAT_TARGET_SETS: u32 = 3;
-/// The same layouts, with log entries that may have the commands for lost messages.
-pub(crate) const FORMAT_LOST_MESSAGES: u32 = 4;
-/// The first format in which the metadata may be sealed.
-pub(crate) const FORMAT_SEALED: u32 = 4;
-/// The highest format that this version reads.
-pub(crate) const FORMAT_LATEST: u32 = FORMAT_LOST_MESSAGES;
-/// Key of [`FORMAT`] in the default family.
+/// Key of the store's [`DataFormat`] in the default family. All formats have the same layouts.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
 
 /// Key of the record of a sealed store, in the default family.
 pub(crate) const SEAL_KEY: &[u8] = b"seal";
 /// Present while files may have values from before the last change of the seal.
 pub(crate) const UNSWEPT_KEY: &[u8] = b"seal-unswept";
-/// The first format in which blobs may be [packed](crate::packed).
-pub(crate) const FORMAT_PACKED: u32 = 3;
 
 pub(crate) const CF_DEFAULT: &str = "default";
 pub(crate) const CF_LOG: &str = "rlog";
@@ -57,6 +44,11 @@ pub(crate) enum Tag {
 impl Tag {
     /// All tags.
     pub(crate) const ALL: [Tag; 4] = [Tag::Vote, Tag::Committed, Tag::Purged, Tag::Checkpoint];
+}
+
+/// Decodes the value of [`FORMAT_KEY`]; `None` if this version does not know the format.
+pub(crate) fn format_of(value: &[u8]) -> Option<DataFormat> {
+    DataFormat::ALL.into_iter().find(|format| format.to_string().as_bytes() == value)
 }
 
 /// Key of a log entry, in `rlog` and in `rbody`.

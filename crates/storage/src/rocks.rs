@@ -29,6 +29,7 @@ use std::{
     thread::{self, JoinHandle},
 };
 
+use capabilities::{Capability, DataFormat};
 use parking_lot::Mutex;
 use rocksdb::Cache;
 
@@ -58,7 +59,7 @@ pub struct RocksStore {
     pace: Pace,
     seal: Option<Seal>,
     /// The folder's format, which never falls.
-    format: Mutex<u32>,
+    format: Mutex<DataFormat>,
     /// Blocks of table files.
     cache: Cache,
     cache_bytes_max: usize,
@@ -81,7 +82,7 @@ impl RocksStore {
         let cache = Cache::new_lru_cache(options.cache_bytes);
         let (disk, flush_size, format) = open::open(&path, &options, &cache)?;
         let seal = Seal::update(&disk, &options.keys)?;
-        let format = if seal.is_some() { format.max(crate::keys::FORMAT_SEALED) } else { format };
+        let format = if seal.is_some() { format.at_least(Capability::SealedStore.format()) } else { format };
         let disk = Arc::new(disk);
         let watch = Arc::new(Watch::new(options.on_fatal));
         // No call may wait for the disk: it may come from a thread that everything else runs on. What is large is held back by who
@@ -118,8 +119,9 @@ impl RocksStore {
     ///
     /// # Errors
     /// When the disk fails.
+    #[deprecated(note = "use `LogStore::raise_format`")]
     pub fn mark_stamped(&self) -> Result<(), Error> {
-        self.raise_format(crate::keys::FORMAT_STAMPED)
+        crate::LogStore::raise_format(self, Capability::Senders.format())
     }
 
     /// Sets how much memory the blocks of table files may take, at most [`Options::cache_bytes`]. Unit: bytes.
@@ -132,15 +134,6 @@ impl RocksStore {
     /// Returns how much memory the blocks of table files take. Unit: bytes.
     pub fn cache_bytes(&self) -> usize {
         self.cache.get_usage()
-    }
-
-    fn raise_format(&self, to: u32) -> Result<(), Error> {
-        let mut format = self.format.lock();
-        if *format < to {
-            open::write_format(&self.disk.db, to)?;
-            *format = to;
-        }
-        Ok(())
     }
 
     fn start(&mut self, name: &'static str, body: impl FnOnce() + Send + 'static) -> Result<(), Error> {

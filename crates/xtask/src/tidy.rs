@@ -5,6 +5,7 @@
 
 mod builds;
 mod decisions;
+mod formats;
 mod layers;
 mod logs;
 mod modules;
@@ -50,6 +51,7 @@ pub fn check(root: &Path) -> Result<()> {
     findings.extend(sources.iter().flat_map(text::check));
     findings.extend(sources.iter().filter(|source| source.is_rust()).flat_map(logs::check));
     findings.extend(sources.iter().filter(|source| source.is_rust()).flat_map(modules::check));
+    findings.extend(sources.iter().filter(|source| source.is_rust()).flat_map(formats::check));
     findings.extend(text::check_links(root, &sources));
     findings.extend(decisions::check(&sources));
     findings.extend(quotes::check(&sources));

@@ -4,6 +4,7 @@
 mod consumer;
 mod publisher;
 
+use capabilities::DataFormat;
 use rand::seq::IndexedRandom;
 use tokio::{task::spawn_local, time::sleep};
 
@@ -21,7 +22,7 @@ pub(super) fn start(agent: impl Fn() -> Agent) {
 async fn switch_format(agent: Agent) {
     let Some(running) = agent.world.running(agent.at) else { return };
     if agent.plan.streams.is_none_or(|streams| streams.switch_at.is_none()) {
-        while !running.replication.adopt_stream_format().await {
+        while !running.replication.adopt(DataFormat::V3).await {
             sleep(AGAIN).await;
         }
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use queue::StreamStart;
 use rand::Rng;
 use replication::{
-    Backup, BackupError, BoxFuture, PeerAnswer,
+    Backup, BackupError, RequestHandlers,
     restore::{self, Contents},
 };
 use storage::{
@@ -24,6 +24,7 @@ use super::{AGAIN, Agent};
 use crate::{
     client::{Client, Gone, short},
     disk::Disk,
+    invariants::Invariant,
     node,
     world::Phase,
 };
@@ -39,15 +40,6 @@ type Steps = BTreeMap<u64, u64>;
 pub(crate) struct Jobs {
     confirmed: Steps,
     pub(crate) backups: u64,
-}
-
-/// Stands for the node's administration, which the simulation lacks.
-pub(crate) struct NoAnswers;
-
-impl PeerAnswer for NoAnswers {
-    fn answer(&self, _: NodeId, _: Bytes) -> BoxFuture<Bytes> {
-        Box::pin(std::future::ready(Bytes::new()))
-    }
 }
 
 pub(super) fn start(agent: impl Fn() -> Agent) {
@@ -117,7 +109,7 @@ async fn pass(agent: &Agent, client: &mut Client, queue: &str, (job, step): (u64
 
 async fn operator(mut agent: Agent) {
     let Some(running) = agent.world.running(agent.at) else { return };
-    running.replication.answer_with(Arc::new(NoAnswers));
+    running.replication.serve_requests(RequestHandlers::default());
     while agent.world.phase() == Phase::Work {
         sleep(Duration::from_millis(agent.random.random_range(0..500))).await;
         let confirmed = agent.world.jobs.lock().confirmed.clone();
@@ -129,9 +121,11 @@ async fn operator(mut agent: Agent) {
                     return;
                 };
                 if let Some((job, step)) = confirmed.iter().find(|(job, step)| found.get(job) < Some(step)) {
-                    agent
-                        .world
-                        .violation(format!("a backup lacks job {job}, whose step {step} was confirmed: {found:?}"));
+                    agent.world.violation(
+                        Invariant::BackupIsWhole.broken(format_args!(
+                            "a backup lacks job {job}, whose step {step} was confirmed: {found:?}"
+                        )),
+                    );
                 }
                 agent.world.jobs.lock().backups += u64::from(!confirmed.is_empty());
             }

@@ -7,6 +7,7 @@ mod publisher;
 
 use std::{sync::Arc, time::Duration};
 
+use capabilities::DataFormat;
 use rand::{Rng, SeedableRng, rngs::SmallRng};
 use replication::Metadata;
 use test_streams::bank::{Argument, QUEUES, Queue, Worker};
@@ -42,7 +43,7 @@ pub(super) fn start(agent: impl Fn() -> Agent) {
 
 async fn declare_missing(agent: &mut Agent) -> Result<(), Gone> {
     let Some(running) = agent.world.running(agent.at) else { return Ok(()) };
-    while !running.replication.adopt_format_4().await {
+    while !running.replication.adopt(DataFormat::V4).await {
         sleep(AGAIN).await;
     }
     let mut client = agent.connect().await;

@@ -6,6 +6,7 @@ mod publisher;
 
 use std::time::Duration;
 
+use capabilities::Capability;
 use replication::Metadata;
 use tokio::{
     task::spawn_local,
@@ -27,7 +28,11 @@ pub(super) fn start(agent: impl Fn() -> Agent) {
 
 /// Waits for data format 4, before which a queue ignores its groups.
 async fn wait_for_format(agent: &Agent) {
-    while !agent.world.running(agent.at).is_some_and(|running| running.replication.read().has_format_4()) {
+    while !agent
+        .world
+        .running(agent.at)
+        .is_some_and(|running| running.replication.read().has(Capability::MessageGroups))
+    {
         sleep(AGAIN).await;
     }
 }

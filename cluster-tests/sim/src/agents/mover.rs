@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use capabilities::DataFormat;
 use metadata::Replicas;
 use rand::{
     Rng,
@@ -17,7 +18,7 @@ use crate::{expectations::Expectation, plan::Fault, world::Phase};
 pub(super) async fn run(mut agent: Agent) {
     let Some(running) = agent.world.running(agent.at) else { return };
     while agent.world.phase() == Phase::Work {
-        if running.replication.adopt_stream_format().await
+        if running.replication.adopt(DataFormat::V3).await
             && let Some((queue, target)) = draw(&mut agent, &running.replication)
         {
             let told = running.replication.move_queue(queue, target).await;

@@ -5,6 +5,7 @@ mod amqp;
 
 use std::{sync::Arc, time::Duration};
 
+use capabilities::{Capability, DataFormat};
 use metadata::{Command, PutGlobalParameter, senders::KEY_PREFIX};
 use rand::{Rng, seq::IndexedRandom};
 use replication::Metadata;
@@ -61,7 +62,7 @@ async fn set_up(mut agent: Agent, plan: StreamsPlan) {
     }
     let Some(switch_at) = plan.switch_at else { return };
     sleep(switch_at.saturating_sub(world.trace.elapsed())).await;
-    while !replication.adopt_stream_format().await {
+    while !replication.adopt(DataFormat::V3).await {
         sleep(AGAIN).await;
     }
     agent.event(format_args!("has data format 3"));
@@ -111,7 +112,7 @@ async fn consume_in_group(mut agent: Agent, stream: usize) {
 async fn audit(mut agent: Agent) {
     let (world, node) = (Arc::clone(&agent.world), agent.at);
     let is_quiet = || world.phase() == Phase::Drain && world.publishing() == 0;
-    while !(is_quiet() && agent.has_metadata(metadata::Machine::has_stream_format)) {
+    while !(is_quiet() && agent.has_metadata(|machine| machine.has(Capability::StreamMachine))) {
         sleep(AGAIN).await;
     }
     let auditor = format!("the auditor of {}", name(node));

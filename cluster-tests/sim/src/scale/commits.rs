@@ -4,11 +4,11 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use amqp_codec::methods::{Method, basic, tx};
 use anyhow::{Result, bail, ensure};
-use replication::{Checkpoints, Metadata};
+use replication::{Checkpoints, Metadata, RequestHandlers};
 use types::FieldTable;
 
 use super::{cluster::Cluster, costs::entries, nodes::failed};
-use crate::{agents::backups::NoAnswers, client::Client, node, plan::QueuePlan, transactions, world::Running};
+use crate::{client::Client, node, plan::QueuePlan, transactions, world::Running};
 
 const NODES: u32 = 3;
 /// Each is in a group of its own. The worker consumes the first.
@@ -20,7 +20,7 @@ const SETTLE: Duration = Duration::from_millis(500);
 pub(super) fn check() -> Result<bool> {
     let mut cluster = Cluster::start(NODES, Checkpoints::default())?;
     for at in 0..NODES.try_into()? {
-        cluster.node(at)?.replication.answer_with(Arc::new(NoAnswers));
+        cluster.node(at)?.replication.serve_requests(RequestHandlers::default());
     }
     let mut worker = cluster.run(0, open_worker)?;
     let mut all_hold = true;

@@ -1,5 +1,6 @@
 //! What operators do to queues: the same steps as a client's, from outside any connection.
 
+use capabilities::{Capability, Missing};
 use metadata::{ConnectionId, DeclareQueue, Reply as MetadataReply};
 use queue::{Command, Reply};
 use replication::Answer;
@@ -53,6 +54,12 @@ pub struct NewQueue {
     pub arguments: FieldTable,
 }
 
+impl From<Missing> for AdminError {
+    fn from(missing: Missing) -> Self {
+        AdminError::Refused { code: PRECONDITION_FAILED, text: missing.to_string() }
+    }
+}
+
 impl Broker {
     /// Changes metadata, and does what follows from it. A virtual host that comes into being so starts with what the
     /// settings give it.
@@ -79,35 +86,12 @@ impl Broker {
             return Err(AdminError::Refused { code: refusal.reply_code(), text: refusal.reply_text() });
         }
         self.check_policies_of_senders(&command)?;
-        if let Some((quota, value)) = command.quota()
-            && !self.read_metadata().has_format_4()
-        {
-            if value.is_none() {
-                return Ok(MetadataReply::Done(metadata::Change::Unchanged));
-            }
-            let text =
-                format!("{} needs the feature flag data_format_4: upgrade all nodes, and enable it", quota.as_str());
-            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
+        let clears_quota = command.quota().is_some_and(|(_, value)| value.is_none());
+        if clears_quota && !self.read_metadata().has(Capability::Quotas) {
+            return Ok(MetadataReply::Done(metadata::Change::Unchanged));
         }
-        if let Some(feature) = command.format_4_feature()
-            && !self.read_metadata().has_format_4()
-        {
-            let text = format!("{feature} needs the feature flag data_format_4: upgrade all nodes, and enable it");
-            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
-        }
-        if command.has_look_around()
-            && let Some(old) = self.services.metadata().without_look_around()
-        {
-            let text =
-                format!("{old} runs an older version that does not support look-around in patterns: upgrade it first");
-            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
-        }
-        if command.has_argon2id()
-            && let Some(old) = self.services.metadata().without_argon2id()
-        {
-            let text =
-                format!("{old} runs an older version that does not support argon2id password hashes: upgrade it first");
-            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
+        for capability in command.capabilities() {
+            self.require(capability)?;
         }
         let follow = Follow::of(self.services.backend(), &mut command);
         if let Some(creator) = creator {

@@ -1,5 +1,6 @@
 //! Lets operators list and end the sessions of client ids, and read and delete retained messages.
 
+use capabilities::Capability;
 use message::Stored;
 use metadata::{
     STATE_QUEUE,
@@ -10,7 +11,7 @@ use replication::Answer;
 use sha2::{Digest, Sha256};
 use types::{GroupId, QueueId, ShortStr};
 
-use super::{AdminError, Broker, admin::PRECONDITION_FAILED};
+use super::{AdminError, Broker};
 
 /// Retained messages in the order of their routing keys.
 #[derive(Debug, Default)]
@@ -137,10 +138,7 @@ impl Broker {
 
     /// Returns `None` if no client has connected to the virtual host yet.
     async fn ask_state(&self, vhost: &ShortStr, command: KeyedCommand) -> Result<Option<Answer>, AdminError> {
-        if !self.read_metadata().has_format_4() {
-            let text = "managing MQTT needs the feature flag data_format_4: upgrade all nodes, and enable it";
-            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text: text.to_owned() });
-        }
+        self.require(Capability::MqttManagement)?;
         let Some((group, queue)) = self.find(vhost, STATE_QUEUE.as_bytes()) else { return Ok(None) };
         self.read_group(group, Command::Keyed { queue, number: 0, command: Box::new(command) }).await.map(Some)
     }

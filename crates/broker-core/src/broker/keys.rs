@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use capabilities::{Capability, Missing};
 use metadata::{Command, PutGlobalParameter, senders};
 use origin::Key;
 use replication::clock;
@@ -75,11 +76,9 @@ impl Broker {
     }
 
     fn check_all_know_senders(&self) -> Result<(), AdminError> {
-        self.services.metadata().without_senders().map_or(Ok(()), |old| {
-            Err(refused(format!(
-                "{old} runs an older version that does not support sender identities, or is down: upgrade or start it"
-            )))
-        })
+        // The first key or policy switches the format, so it is enough that all members could read it.
+        let member = self.services.metadata().member_without(Capability::Senders.requirement());
+        member.map_or(Ok(()), |member| Err(Missing { capability: Capability::Senders, member: Some(member) }.into()))
     }
 }
 

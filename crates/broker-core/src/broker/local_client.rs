@@ -127,6 +127,7 @@ impl Broker {
     ///
     /// # Errors
     /// When the user may not enter the vhost, or a limit is reached.
+    #[deprecated(note = "use `open_client_as`")]
     pub async fn open_client(
         self: &Arc<Self>,
         user: &ShortStr,

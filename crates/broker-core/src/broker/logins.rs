@@ -4,6 +4,7 @@ use std::{net::IpAddr, sync::Arc, time::Instant};
 
 use auth::{Algorithm, Credentials};
 use bytes::Bytes;
+use capabilities::Capability;
 use identity::Identity;
 use metadata::{PasswordHash, User};
 use replication::AskError;
@@ -126,16 +127,19 @@ impl Broker {
     }
 
     /// Returns how many logins there were over AMQP and over HTTP since the node has started.
+    #[deprecated(note = "use `login_counts_by_protocol`")]
     pub fn login_counts(&self) -> [(LoginProtocol, LoginCounts); 2] {
         [LoginProtocol::Amqp, LoginProtocol::Http].map(|protocol| (protocol, self.login_counts_by_protocol()[protocol]))
     }
 
     /// Returns how many logins there were over the stream protocol since the node has started.
+    #[deprecated(note = "use `login_counts_by_protocol`")]
     pub fn stream_login_counts(&self) -> LoginCounts {
         self.login_counts_by_protocol()[LoginProtocol::Stream]
     }
 
     /// Returns how many logins there were over AMQP 1.0 since the node has started.
+    #[deprecated(note = "use `login_counts_by_protocol`")]
     pub fn amqp10_login_counts(&self) -> LoginCounts {
         self.login_counts_by_protocol()[LoginProtocol::Amqp10]
     }
@@ -168,7 +172,7 @@ impl Broker {
             return None;
         }
         let algorithm = match self.config().password_hashing {
-            Algorithm::Argon2id if self.services.metadata().without_argon2id().is_some() => Algorithm::Sha256,
+            Algorithm::Argon2id if self.require(Capability::Argon2id).is_err() => Algorithm::Sha256,
             algorithm => algorithm,
         };
         let password = Bytes::copy_from_slice(password);

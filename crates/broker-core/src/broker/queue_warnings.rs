@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
+use capabilities::Capability;
 use metadata::{DeadLetterFallback, Event, Machine, Queue, QueueSettings};
 use parking_lot::Mutex;
 use telemetry::Seldom;
@@ -27,7 +28,7 @@ impl QueueWarnings {
         });
         for queue in created.filter(|queue| queue.home == services.config().home()) {
             let settings = machine.effective_queue(queue);
-            self.check_arguments(queue, &settings, machine.has_format_4());
+            self.check_arguments(queue, &settings, machine);
             self.check_group_key(services, queue, &settings);
             self.check_dead_letters(queue, &settings);
             // Replication has yet to hear of a group that was added for this queue.
@@ -61,14 +62,18 @@ impl QueueWarnings {
         }
     }
 
-    fn check_arguments(&self, queue: &Queue, settings: &QueueSettings, has_format_4: bool) {
-        let of_format_4 = [
-            ("x-message-deduplication", settings.deduplication.is_some()),
-            ("x-message-groups", settings.groups.is_some()),
-        ];
-        let too_early = of_format_4.into_iter().filter(|(_, is_set)| *is_set && !has_format_4);
-        let too_early = too_early.map(|(argument, _)| (argument, "it needs the feature flag data_format_4"));
-        for (argument, reason) in queue.arguments_without_effect().chain(too_early) {
+    fn check_arguments(&self, queue: &Queue, settings: &QueueSettings, machine: &Machine) {
+        let mut ignored: Vec<_> =
+            queue.arguments_without_effect().map(|(argument, reason)| (argument, reason.to_owned())).collect();
+        for (argument, is_set, capability) in [
+            ("x-message-deduplication", settings.deduplication.is_some(), Capability::Deduplication),
+            ("x-message-groups", settings.groups.is_some(), Capability::MessageGroups),
+        ] {
+            if is_set && let Err(missing) = machine.require(capability) {
+                ignored.push((argument, missing.to_string()));
+            }
+        }
+        for (argument, reason) in ignored {
             if let Some(times) = self.happened(argument) {
                 let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
                 warn!(?vhost, ?queue, argument, reason, times, "an argument of a new queue has no effect");

@@ -4,6 +4,7 @@ mod legacy;
 
 use std::time::Duration;
 
+use capabilities::Capability;
 use queue::{Command, Refusal, Reply};
 use stream::{Answer, ConsumerGroup, EntryKind, EntryPage, Key, Name, Query, StreamState};
 use tokio::time::timeout;
@@ -55,7 +56,7 @@ impl Broker {
     /// # Errors
     /// When there is no such stream, it has no room for the name, or no leader answers.
     pub async fn store_stream_offset(&self, stream: QueueId, name: Name, offset: u64) -> Result<(), StreamAdminError> {
-        if !self.has_stream_format() {
+        if !self.read_metadata().has(Capability::StreamMachine) {
             return self.store_legacy_offset(stream, &name, offset).await;
         }
         let store = Command::Stream(stream::Command::StoreOffset { stream, name, offset });
@@ -72,7 +73,7 @@ impl Broker {
         kind: EntryKind,
         key: Key,
     ) -> Result<bool, StreamAdminError> {
-        if !self.has_stream_format() {
+        if !self.read_metadata().has(Capability::StreamMachine) {
             return self.delete_legacy_entry(stream, kind, &key).await;
         }
         let delete = Command::Stream(stream::Command::DeleteEntry { stream, kind, key });
@@ -83,6 +84,7 @@ impl Broker {
     ///
     /// # Errors
     /// When there is no such stream, or no leader answers.
+    #[deprecated(note = "only programs of earlier releases call it")]
     pub async fn stream_consumer_groups(&self, stream: QueueId) -> Result<Vec<ConsumerGroup>, StreamAdminError> {
         let mut groups: Vec<ConsumerGroup> = Vec::new();
         loop {
@@ -93,10 +95,6 @@ impl Broker {
                 _ => return Err(StreamAdminError::Unavailable),
             }
         }
-    }
-
-    pub(super) fn has_stream_format(&self) -> bool {
-        self.read_metadata().has_stream_format()
     }
 
     fn group_of_stream(&self, stream: QueueId) -> Result<GroupId, StreamAdminError> {

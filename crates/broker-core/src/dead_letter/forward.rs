@@ -4,6 +4,7 @@ mod answers;
 
 use std::sync::Arc;
 
+use capabilities::Capability;
 use message::Stored;
 use queue::{Command, DeadLetterSource, EnqueueOptions};
 use replication::DeadLetterBatch;
@@ -100,7 +101,7 @@ impl Worker {
         // Either may be behind: the queue's own settings, or this node's metadata, which may not have the queue yet.
         let at_least_once =
             in_flight.is_some() || Settings::of(&machine, queue).is_some_and(|settings| settings.at_least_once);
-        let in_flight = in_flight.filter(|_| machine.has_stream_format()).unwrap_or_default();
+        let in_flight = in_flight.filter(|_| machine.has(Capability::DeadLettersInFlight)).unwrap_or_default();
         let vhost = machine.queue_by_id(queue).map(|queue| queue.vhost.clone()).unwrap_or_default();
         drop(machine);
         let source = Source { group, term, queue, at_least_once };

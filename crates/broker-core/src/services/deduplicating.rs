@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use capabilities::Capability;
 use metadata::{Deduplication, Event, Machine};
 use parking_lot::RwLock;
 use types::QueueId;
@@ -15,7 +16,7 @@ use types::QueueId;
 #[derive(Debug, Default)]
 pub(crate) struct DeduplicatingQueues {
     version: AtomicU64,
-    has_format_4: AtomicBool,
+    is_enabled: AtomicBool,
     settings: RwLock<BTreeMap<QueueId, Arc<Deduplication>>>,
 }
 
@@ -35,7 +36,7 @@ impl DeduplicatingQueues {
     }
 
     pub(crate) fn follow(&self, machine: &Machine, events: &[Event]) {
-        if machine.has_format_4() != self.has_format_4.load(Ordering::Relaxed) {
+        if machine.has(Capability::Deduplication) != self.is_enabled.load(Ordering::Relaxed) {
             return self.rebuild(machine);
         }
         for event in events {
@@ -49,7 +50,7 @@ impl DeduplicatingQueues {
     }
 
     pub(crate) fn rebuild(&self, machine: &Machine) {
-        self.has_format_4.store(machine.has_format_4(), Ordering::Relaxed);
+        self.is_enabled.store(machine.has(Capability::Deduplication), Ordering::Relaxed);
         let known: Vec<QueueId> = self.settings.read().keys().copied().collect();
         for queue in known.into_iter().chain(machine.queues().map(|queue| queue.id)) {
             self.update(machine, queue);
@@ -57,7 +58,7 @@ impl DeduplicatingQueues {
     }
 
     fn update(&self, machine: &Machine, id: QueueId) {
-        let queue = machine.queue_by_id(id).filter(|_| machine.has_format_4());
+        let queue = machine.queue_by_id(id).filter(|_| machine.has(Capability::Deduplication));
         let mut settings = self.settings.write();
         if let Some(new) = queue.and_then(|queue| machine.effective_queue(queue).deduplication) {
             settings.insert(id, Arc::new(new));

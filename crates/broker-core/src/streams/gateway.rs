@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use capabilities::Capability;
 use parking_lot::Mutex;
 use queue::{Command, Reply};
 use replication::{Answer, ChunkReplies};
@@ -136,15 +137,15 @@ impl Gateway {
         }
     }
 
-    /// Returns whether this node has heard that the cluster has data format 3. Until then it uses the commands of format 2.
-    pub(super) fn has_stream_format(&self) -> bool {
-        self.services.metadata().read().has_stream_format()
+    /// Returns whether this node has heard that streams have their own machine. Until then it uses the commands of format 2.
+    pub(super) fn has_stream_machine(&self) -> bool {
+        self.services.metadata().read().has(Capability::StreamMachine)
     }
 
     /// Asks the stream's leader, which may have been replaced a moment ago.
     pub(super) async fn query(&self, stream: &Stream, query: Query) -> Result<stream::Answer, StreamError> {
         let answer = async {
-            if self.has_stream_format() {
+            if self.has_stream_machine() {
                 Ok(self.services.groups().query_stream(stream.group, stream.id, query).await)
             } else {
                 self.legacy_query(stream, query).await

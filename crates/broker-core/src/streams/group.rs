@@ -5,6 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use capabilities::Capability;
 use queue::{Command, GroupMember};
 use replication::BoxFuture;
 use stream::{Answer, Query, Role};
@@ -89,8 +90,8 @@ impl Membership {
         let name = checked_name(&group.name)?;
         let partitions = group.super_stream.as_ref().and_then(|name| broker.partitions(&client.vhost, name));
         let partition = partitions.iter().flatten().position(|(id, _)| *id == stream.id).unwrap_or(0);
-        let has_stream_format = broker.read_metadata().has_stream_format();
-        let election = if has_stream_format {
+        let has_stream_machine = broker.read_metadata().has(Capability::StreamMachine);
+        let election = if has_stream_machine {
             let group = stream::Membership { name, partition: u32::try_from(partition).unwrap_or(u32::MAX) };
             Election::Grants(Grants { group, role: None, epoch: 0, releasing: None })
         } else {

@@ -71,7 +71,7 @@ impl Gateway {
 
     /// Makes a name one of its stream's, which format 2 needs before the first value.
     pub(super) fn reserve(&self, stream: &Stream, kind: EntryKind, name: &Name) {
-        if !self.has_stream_format() {
+        if !self.has_stream_machine() {
             self.tell(stream.group, mark(stream, kind, name).keep_with(stream.id));
         }
     }

@@ -149,7 +149,7 @@ impl Publisher {
     /// Returns the command that appends `count` messages with these sizes and, if the publisher has a name, these ids.
     fn command(&self, gateway: &Gateway, count: u32, sizes: Vec<u32>, ids: Vec<u64>) -> Command {
         if let Some(name) = &self.name
-            && gateway.has_stream_format()
+            && gateway.has_stream_machine()
         {
             let messages = Messages { first_slot: 0, sizes, ids, batch_max: BATCH_MAX };
             let append = Append { stream: self.stream.id, publisher: name.clone(), messages };
@@ -253,7 +253,7 @@ impl Streams {
         let Some(publisher) = self.publishers.get_mut(&id).filter(|publisher| publisher.number == number) else {
             return;
         };
-        let Some(name) = publisher.name.clone().filter(|_| self.gateway.has_stream_format()) else {
+        let Some(name) = publisher.name.clone().filter(|_| self.gateway.has_stream_machine()) else {
             return self.published(client, chunk, true);
         };
         let stored = Arc::clone(&self.gateway).entry(publisher.stream.clone(), EntryKind::PublishingId, name);

@@ -38,7 +38,7 @@ impl Subscription {
         let (stream, number) = (&self.stream, self.number);
         let subscribe = match &self.membership {
             Some(membership) => membership.join(stream, number),
-            None if gateway.has_stream_format() => {
+            None if gateway.has_stream_machine() => {
                 Command::Stream(stream::Command::Subscribe { stream: stream.id, number, exclusive: false, group: None })
             }
             None => legacy::attach(stream, number, None),

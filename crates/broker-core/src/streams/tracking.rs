@@ -60,7 +60,7 @@ impl Streams {
     pub(super) fn store_offset(&mut self, client: &mut Client, stream: &Bytes, name: &Bytes, offset: u64) -> Served {
         let stream = Stream::find(client, Access::Read, stream)?;
         let name = checked_name(name)?;
-        if !self.gateway.has_stream_format() {
+        if !self.gateway.has_stream_machine() {
             return Ok(self.store_legacy_offset(client, stream, name, offset));
         }
         let store = Command::Stream(stream::Command::StoreOffset { stream: stream.id, name, offset });

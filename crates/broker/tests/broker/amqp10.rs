@@ -14,6 +14,7 @@ use std::sync::Arc;
 use amqp10_codec::{Map, Source, Symbol, Target, Value};
 use broker::Broker;
 use bytes::{BufMut, Bytes, BytesMut};
+use capabilities::DataFormat;
 use message::amqp10::{SectionKind, put, put_list, put_map, put_section};
 use metadata::{Command, PutGlobalParameter};
 
@@ -26,7 +27,7 @@ use crate::{
 /// Starts a broker in data format 3 that records senders, with the empty queue `q` and a client of each protocol.
 pub(crate) async fn start() -> (Arc<Fake>, Arc<Broker>, Client, Peer) {
     let (fake, broker) = Fake::start();
-    fake.change(Command::adopt_stream_format());
+    fake.change(Command::adopt(DataFormat::V3));
     let name = types::ShortStr::from_bytes([metadata::senders::KEY_PREFIX, b"test"].concat().into()).unwrap();
     fake.change(Command::PutGlobalParameter(PutGlobalParameter {
         name,

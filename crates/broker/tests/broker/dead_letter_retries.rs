@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use amqp_codec::methods::queue as queue_methods;
 use broker::Broker;
+use capabilities::DataFormat;
 use queue::{Command, DeadLetter, DeathReason};
 use replication::{DeadLetterBatch, Sessions};
 use types::{FieldValue, QueueId, SeqRange};
@@ -34,7 +35,7 @@ async fn depth(client: &mut Client, name: &str) -> u32 {
 #[tokio::test(start_paused = true)]
 async fn a_letter_that_was_unroutable_arrives_after_a_later_one_and_a_change_of_leader() {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt_stream_format());
+    fake.change(metadata::Command::adopt(DataFormat::V3));
     let (mut client, queue) = (Client::connect(&broker).await, source(&fake, ""));
     tell(&broker, queue, 1, 1, SeqRange::one(1));
     assert_eq!(told(&fake).await, [retried(queue, 1)]);
@@ -52,7 +53,7 @@ async fn a_letter_that_was_unroutable_arrives_after_a_later_one_and_a_change_of_
 #[tokio::test(start_paused = true)]
 async fn only_the_full_queue_of_a_group_is_tried_again() {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt_stream_format());
+    fake.change(metadata::Command::adopt(DataFormat::V3));
     let (mut client, queue) = (Client::connect(&broker).await, source(&fake, "amq.fanout"));
     let limit =
         vec![("x-max-length", FieldValue::I32(1)), ("x-overflow", FieldValue::LongStr("reject-publish".into()))];

@@ -7,6 +7,7 @@ use amqp_codec::{
     methods::{basic, connection, queue, tx},
 };
 use broker::Broker;
+use capabilities::DataFormat;
 use types::{FieldTable, FieldValue};
 
 use crate::{
@@ -40,7 +41,7 @@ async fn depth(broker: &Arc<Broker>, name: &str) -> u32 {
 /// room for two.
 async fn worker() -> (Arc<Fake>, Arc<Broker>, Client) {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt_format_4());
+    fake.change(metadata::Command::adopt(DataFormat::V4));
     let mut client = Client::connect(&broker).await;
     client.declare("in").await;
     let limited = [
@@ -141,7 +142,7 @@ async fn a_deleted_queue_rolls_back_unless_only_a_binding_has_led_to_it() {
 #[tokio::test]
 async fn a_duplicate_is_confirmed_and_a_counted_retry_is_none() {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt_format_4());
+    fake.change(metadata::Command::adopt(DataFormat::V4));
     let mut client = Client::connect(&broker).await;
     declare(&mut client, "q", &[("x-message-deduplication", FieldValue::Bool(true))]).await;
     client.select_confirms().await;
@@ -170,7 +171,7 @@ async fn a_duplicate_is_confirmed_and_a_counted_retry_is_none() {
 #[tokio::test]
 async fn a_job_that_is_published_again_after_its_ack_is_no_duplicate() {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt_format_4());
+    fake.change(metadata::Command::adopt(DataFormat::V4));
     let mut client = Client::connect(&broker).await;
     declare(&mut client, "q", &[("x-message-deduplication", FieldValue::Bool(true))]).await;
     let keyed =

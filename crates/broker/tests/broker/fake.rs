@@ -8,6 +8,7 @@ use std::{
 
 use broker_core::{Broker, Config};
 use bytes::Bytes;
+use capabilities::{DataFormat, Requirement};
 use metadata::{Bootstrap, HashAlgorithm, Machine as MetadataMachine, PasswordHash, VhostDefaults};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use queue::{At, Chunk, ChunkResult, Command, Outcome, Producer, Reply, SlotRange, StreamFacts, StreamQuestion};
@@ -125,8 +126,8 @@ impl Fake {
     /// Applies a change of metadata at once. As in a cluster, the first stream switches data format 1 to format 3.
     pub(crate) fn change(&self, command: metadata::Command) -> metadata::Reply {
         let needs_format = command.declares_stream() && !self.metadata.read().takes_streams();
-        if needs_format && self.without_stream_format().is_none() {
-            self.change(metadata::Command::adopt_stream_format());
+        if needs_format && self.member_without(Requirement::Format(DataFormat::V3)).is_none() {
+            self.change(metadata::Command::adopt(DataFormat::V3));
         }
         let mut machine = self.metadata.write();
         let (reply, events) = machine.apply(&command, Timestamp(1));
@@ -136,7 +137,7 @@ impl Fake {
 
     /// Switches the metadata and all groups to data format 4.
     pub(crate) fn adopt_format_4(&self) {
-        self.change(metadata::Command::adopt_format_4());
+        self.change(metadata::Command::adopt(DataFormat::V4));
         for group in self.shards() {
             self.submit(group, SessionId::default(), 0, vec![Command::AdoptFormat4], Blob::default());
         }

@@ -9,6 +9,7 @@ use broker::{
     request::{Call, Get, Publish, Request, RequestKind, Subscribe},
 };
 use bytes::Bytes;
+use capabilities::DataFormat;
 use message::{BasicProperties, Format, Layout, View};
 use queue::DeathReason;
 use routing::Properties;
@@ -234,6 +235,6 @@ async fn stream_records_get_a_format_byte_once_the_cluster_has_adopted_it() {
     let (fake, broker) = Fake::start();
     let mut client = Amqp10Client::connect(&broker).await;
     assert_eq!(client.connection.client_mut().record_layout(), Layout::ReservedExchange);
-    fake.change(metadata::Command::adopt_stream_format());
+    fake.change(metadata::Command::adopt(DataFormat::V3));
     assert_eq!(client.connection.client_mut().record_layout(), Layout::FormatByte);
 }

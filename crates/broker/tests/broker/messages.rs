@@ -114,5 +114,5 @@ async fn a_client_without_a_socket_is_refused_as_others_are() {
 }
 
 pub(crate) async fn open(broker: &Arc<Broker>, user: &str, vhost: &str) -> Result<broker::LocalClient, ClientError> {
-    broker.open_client(&short(user), SocketAddr::from(([127, 0, 0, 1], 1)), &short(vhost)).await
+    broker.open_client_as(&short(user), None, SocketAddr::from(([127, 0, 0, 1], 1)), &short(vhost)).await
 }

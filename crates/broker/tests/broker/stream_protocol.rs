@@ -19,6 +19,7 @@ mod topology;
 use std::{sync::Arc, time::Duration};
 
 use broker::Broker;
+use capabilities::Capability;
 use metadata::{Command, Permissions, PutGlobalParameter, PutUser, SetPermissions, senders::KEY_PREFIX};
 use test_streams::{Chunk, Code, Entry, Error, Frame, Request, Start};
 use types::ShortStr;
@@ -55,7 +56,7 @@ async fn start(format: Format) -> (Arc<Fake>, Arc<Broker>, Client) {
     }
     let mut client = connect(&broker).await;
     client.call(Request::Create { stream: STREAM, arguments: &[] }).await.unwrap();
-    assert_eq!(broker.read_metadata().has_stream_format(), matches!(format, Format::Three));
+    assert_eq!(broker.read_metadata().has(Capability::StreamMachine), matches!(format, Format::Three));
     (fake, broker, client)
 }
 

@@ -12,7 +12,7 @@ use super::{
         Queues, TopicPermissions, Users, Vhosts,
     },
     audit, backup, cluster, disks, links, messages, migrate, moves, mqtt, queue_type, senders, state_queue, status,
-    streams, top,
+    streams, top, upgrade,
 };
 use crate::{
     client::{Client, part},
@@ -28,6 +28,7 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Nodes => show("nodes", &["name", "id", "running", "address"]),
         Topic::Top(options) => top::act(client, options, format),
         Topic::Cluster(command) => cluster::act(client, command, format),
+        Topic::Upgrade(command) => upgrade::act(client, command, format),
         Topic::Keys(command) => senders::keys(client, command, format),
         Topic::Disks(command) => disks::act(client, command, format),
         Topic::Audit(audit::Audit::Verify) => audit::verify(client, format),

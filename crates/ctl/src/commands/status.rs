@@ -1,8 +1,9 @@
 //! `quorate ctl status`: a summary of the node for people, or the API's overview for programs.
 
 use anyhow::Result;
-use api_documents::{Listener, Node, ObjectTotals, Overview};
+use api_documents::{Listener, Node, ObjectTotals, Overview, Upgrade};
 
+use super::upgrade;
 use crate::{
     bytes,
     client::{Client, Error, part},
@@ -11,21 +12,31 @@ use crate::{
 };
 
 pub(super) fn act(client: &Client, format: Format) -> Result<String> {
-    let overview = client.get("overview")?;
+    let mut overview = client.get("overview")?;
+    let upgrade = match client.get("upgrade") {
+        Ok(upgrade) => Some(upgrade),
+        // The user lacks the tag `monitoring`, or the node runs an older version.
+        Err(Error::Refused(_) | Error::NotFound(_)) => None,
+        Err(other) => return Err(other.into()),
+    };
     if format != Format::Table {
+        if let (Some(fields), Some(upgrade)) = (overview.as_object_mut(), upgrade) {
+            fields.insert("upgrade".to_owned(), upgrade);
+        }
         return Ok(serde_json::to_string_pretty(&overview)? + "\n");
     }
     let overview: Overview = serde_json::from_value(overview)?;
+    let upgrade: Option<Upgrade> = upgrade.map(serde_json::from_value).transpose()?;
     let node = match client.get(&format!("nodes/{}", part(&overview.node))) {
         Ok(node) => serde_json::from_value(node)?,
         // A user without the tag `monitoring` sees only the overview.
         Err(Error::Refused(_)) => Node::default(),
         Err(other) => return Err(other.into()),
     };
-    Ok(summary(&overview, &node))
+    Ok(summary(&overview, &node, upgrade.as_ref()))
 }
 
-fn summary(overview: &Overview, node: &Node) -> String {
+fn summary(overview: &Overview, node: &Node, upgrade: Option<&Upgrade>) -> String {
     let mut rows = vec![
         ("Node", overview.node.clone()),
         ("Cluster", text(&overview.cluster_name)),
@@ -34,6 +45,13 @@ fn summary(overview: &Overview, node: &Node) -> String {
     if let Some(version) = &overview.quorate_version {
         let commit = overview.quorate_commit.as_ref().map(|commit| format!(" ({commit})"));
         rows.push(("Build", format!("{version}{}", commit.unwrap_or_default())));
+    }
+    if let Some(upgrade) = upgrade {
+        rows.extend([
+            ("Node versions", upgrade::versions(upgrade)),
+            ("Data format", upgrade.data_format.to_string()),
+            ("Upgrade", upgrade::state(upgrade)),
+        ]);
     }
     if let Some(report) = &node.report
         && let Some(uptime_ms) = report.uptime
@@ -113,7 +131,7 @@ mod tests {
         let overview = json!({"node": "a", "alarms": [], "listeners": [listener("a", 1), listener("b", 2)]});
         let overview: Overview = from_value(overview).unwrap();
         let node: Node = from_value(json!({"uptime": 90_061_000, "mem_used": 1024, "mem_limit": 2048})).unwrap();
-        let shown = summary(&overview, &node);
+        let shown = summary(&overview, &node, None);
         for line in [
             "Uptime          1 d 01:01:01\n",
             "Memory          1.0 KiB used, alarm above 2.0 KiB\n",
@@ -123,6 +141,6 @@ mod tests {
             assert!(shown.contains(line), "{line:?} is not in {shown}");
         }
         assert!(!shown.contains("port 2"), "{shown}");
-        assert!(!summary(&overview, &Node::default()).contains("Memory"));
+        assert!(!summary(&overview, &Node::default(), None).contains("Memory"));
     }
 }

@@ -7,11 +7,11 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use replication::PeerAsk;
+use replication::{PeerAsk, requests::LinkRequest};
 use tokio::time::{Instant, sleep};
 use types::NodeId;
 
-use super::peers::{Question, encode};
+use super::peers::encode;
 use crate::LinkId;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -57,9 +57,9 @@ impl Claims {
     }
 
     async fn is_claimed_elsewhere(&self, id: &LinkId) -> bool {
-        let question = encode(&Question::ClaimsLink(id.clone()));
+        let request = || LinkRequest::Claims(id.into()).into();
         let others = self.peers.nodes().into_iter().filter(|node| *node != self.here);
-        let answers = join_all(others.map(|node| self.peers.ask(node, question.clone(), ANSWER_TIMEOUT))).await;
+        let answers = join_all(others.map(|node| self.peers.request(node, request(), ANSWER_TIMEOUT))).await;
         answers.contains(&Ok(encode(&true)))
     }
 }

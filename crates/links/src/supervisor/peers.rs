@@ -3,37 +3,27 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use replication::{BoxFuture, PeerAnswer};
-use serde::{Deserialize, Serialize};
-use types::NodeId;
+use futures_util::future::join_all;
+use replication::{
+    BoxFuture, RequestHandler,
+    requests::{LinkKind, LinkName, LinkRequest, Nothing},
+};
+use serde::Serialize;
 
 use super::{Links, home, initial};
 use crate::{
-    Activity, LinkId, State, Status,
+    Activity, Kind, LinkId, State, Status,
     run::{Link, Order},
 };
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A question between nodes. Unless noted otherwise, the answer is a list of the node's links that it concerns.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Question {
-    Links,
-    RestartLink(LinkId),
-    /// Asks whether the node still runs a link. The answer is a boolean.
-    ClaimsLink(LinkId),
-}
-
-struct Answers {
-    links: Arc<Links>,
-    others: Arc<dyn PeerAnswer>,
-}
+struct Handler(Arc<Links>);
 
 impl Links {
-    /// Returns an answerer of the other nodes' questions about links, which passes the rest to `others`.
-    pub fn answering(self: &Arc<Self>, others: Arc<dyn PeerAnswer>) -> Arc<dyn PeerAnswer> {
-        Arc::new(Answers { links: Arc::clone(self), others })
+    /// Returns what answers the other nodes' requests about links.
+    pub fn request_handler(self: &Arc<Self>) -> Arc<dyn RequestHandler<LinkRequest>> {
+        Arc::new(Handler(Arc::clone(self)))
     }
 
     /// Returns all links of the cluster. One whose node does not answer is shown as starting.
@@ -41,7 +31,7 @@ impl Links {
         let plan = self.plan().await;
         // While none is started, nodes of older versions may be members, and those do not know the question.
         let is_any_started = plan.links.values().any(|planned| planned.start.is_some());
-        let mut activities = if is_any_started { self.ask_all(&Question::Links).await } else { BTreeMap::new() };
+        let mut activities = if is_any_started { self.ask_all(None).await } else { BTreeMap::new() };
         let groups = self.node.broker.groups();
         let shards = self.shards();
         let statuses = plan.links.into_iter().map(|(id, planned)| {
@@ -77,27 +67,28 @@ impl Links {
 
     /// Has a link that is started close both its ends and open them again.
     pub async fn restart(&self, id: &LinkId) {
-        self.ask_all(&Question::RestartLink(id.clone())).await;
+        self.ask_all(Some(id)).await;
     }
 
-    async fn ask_all(&self, question: &Question) -> BTreeMap<LinkId, Activity> {
-        let (here, encoded) = (self.node.broker.config().node, encode(question));
+    /// Returns the activity of all links, or restarts one and returns its activity.
+    async fn ask_all(&self, restart: Option<&LinkId>) -> BTreeMap<LinkId, Activity> {
+        let request = restart.map_or(LinkRequest::List(Nothing {}), |id| LinkRequest::Restart(id.into()));
+        let here = self.node.broker.config().node;
         let others = self.peers.nodes().into_iter().filter(|node| *node != here);
         let answers =
-            futures_util::future::join_all(others.map(|node| self.peers.ask(node, encoded.clone(), ANSWER_TIMEOUT)))
-                .await;
+            join_all(others.map(|node| self.peers.request(node, request.clone().into(), ANSWER_TIMEOUT))).await;
         let answers = answers.into_iter().filter_map(|answer| serde_json::from_slice::<Vec<_>>(&answer.ok()?).ok());
-        answers.flatten().chain(self.answer(question)).collect()
+        answers.flatten().chain(self.answer(restart)).collect()
     }
 
-    fn answer(&self, question: &Question) -> Vec<(LinkId, Activity)> {
+    fn answer(&self, restart: Option<&LinkId>) -> Vec<(LinkId, Activity)> {
         let (tasks, mut answer) = (self.tasks.lock(), Vec::new());
         for (id, task) in tasks.iter().filter(|(_, task)| task.is_owned()) {
-            match question {
-                Question::RestartLink(wanted) if wanted != id => continue,
+            match restart {
+                Some(wanted) if wanted != id => continue,
                 // The supervisor then finds it missing, and starts it.
-                Question::RestartLink(_) => task.control.give(Order::Stop),
-                Question::Links | Question::ClaimsLink(_) => {}
+                Some(_) => task.control.give(Order::Stop),
+                None => {}
             }
             answer.push((id.clone(), task.control.activity.lock().clone()));
         }
@@ -105,16 +96,43 @@ impl Links {
     }
 }
 
-impl PeerAnswer for Answers {
-    fn answer(&self, from: NodeId, question: Bytes) -> BoxFuture<Bytes> {
-        let Ok(question) = serde_json::from_slice(&question) else { return self.others.answer(from, question) };
-        if let Question::ClaimsLink(id) = &question {
-            let answer = encode(&self.links.claims.contains(id));
-            return Box::pin(std::future::ready(answer));
-        }
-        let links = Arc::clone(&self.links);
+impl RequestHandler<LinkRequest> for Handler {
+    fn handle(&self, request: LinkRequest) -> BoxFuture<Bytes> {
+        let restart = match request {
+            LinkRequest::List(_) => None,
+            LinkRequest::Restart(name) => Some(LinkId::from(name)),
+            LinkRequest::Claims(name) => {
+                return Box::pin(std::future::ready(encode(&self.0.claims.contains(&name.into()))));
+            }
+        };
+        let links = Arc::clone(&self.0);
         let environment = links.node.environment.clone();
-        Box::pin(async move { environment.compute(move || encode(&links.answer(&question))).await.unwrap_or_default() })
+        Box::pin(async move {
+            environment.compute(move || encode(&links.answer(restart.as_ref()))).await.unwrap_or_default()
+        })
+    }
+}
+
+impl From<&LinkId> for LinkName {
+    fn from(id: &LinkId) -> Self {
+        let LinkId { vhost, kind, name, upstream, variant } = id.clone();
+        let kind = match kind {
+            Kind::Shovel => LinkKind::Shovel,
+            Kind::Exchange => LinkKind::Exchange,
+            Kind::Queue => LinkKind::Queue,
+        };
+        LinkName { vhost, kind: kind.into(), name, upstream, variant }
+    }
+}
+
+impl From<LinkName> for LinkId {
+    fn from(link: LinkName) -> Self {
+        let kind = match link.kind() {
+            LinkKind::Shovel => Kind::Shovel,
+            LinkKind::Exchange => Kind::Exchange,
+            LinkKind::Queue => Kind::Queue,
+        };
+        LinkId { vhost: link.vhost, kind, name: link.name, upstream: link.upstream, variant: link.variant }
     }
 }
 

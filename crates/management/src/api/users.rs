@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use auth::Algorithm;
 use axum::extract::{Path, State};
+use capabilities::Capability;
 use metadata::{Change, Command, PasswordHash, Permissions, PutUser, Reply, SetPermissions, SetUserLimit, UserLimit};
 use serde::Deserialize;
 use serde_json::Value;
@@ -90,7 +91,7 @@ pub(crate) async fn put(State(app): State<App>, Path(user): Path<String>, Body(w
     // Everything is checked before anything is changed.
     let mut more = limits(&user, &wanted.limits)?;
     if let Some(quota) = more.iter().find(|command| command.quota().is_some())
-        && !app.broker.read_metadata().has_format_4()
+        && app.broker.require(Capability::Quotas).is_err()
     {
         // The broker refuses it, and names the feature flag.
         app.broker.change(quota.clone()).await?;

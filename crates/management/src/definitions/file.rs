@@ -15,6 +15,7 @@ use std::{
 };
 
 use broker_core::{AdminError, Broker};
+use capabilities::Capability;
 use metadata::{Command, PutGlobalParameter};
 use replication::{Metadata, Replication};
 use serde_json::Value;
@@ -142,7 +143,7 @@ impl Definitions {
             let imported = document.import(broker, self.file.strict).await;
             refused += imported.map_err(|cause| DefinitionsError::new(&document.path, cause))?;
         }
-        if refused > 0 && replication.without_senders().is_some() {
+        if refused > 0 && replication.member_without(Capability::Senders.requirement()).is_some() {
             // It may be taken when all nodes are upgraded, so the next one that starts tries again.
             return Ok(());
         }

@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
-use replication::{AskError, PeerAsk, Replication};
+use capabilities::Capability;
+use replication::{
+    AskError, PeerAsk, Replication,
+    requests::{ClientKind, CloseRequest, ManagementRequest},
+};
 use serde_json::Value;
 use types::NodeId;
 
-use super::{Question, encode_question};
 use crate::{
     clients::STREAM_PROTOCOL,
     view::{
@@ -18,16 +21,14 @@ use crate::{
 /// How long another node may take to answer.
 pub(super) const LIMIT: Duration = Duration::from_secs(5);
 
-impl Question {
-    /// Returns the question for everything of a kind, which all versions understand; `None` if there is none.
-    fn of(what: ClientsOf) -> Option<Self> {
-        match what {
-            ClientsOf::Connections | ClientsOf::StreamConnections => Some(Question::Connections),
-            ClientsOf::Channels => Some(Question::Channels),
-            ClientsOf::Consumers => Some(Question::Consumers),
-            ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => None,
-        }
-    }
+/// Returns the request for everything of a kind, which all versions understand; `None` if there is none.
+fn all_of(what: ClientsOf) -> Option<ManagementRequest> {
+    let kind = match what {
+        ClientsOf::Connections | ClientsOf::StreamConnections => ClientKind::Connections,
+        ClientsOf::Channels | ClientsOf::Consumers => what.into(),
+        ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => return None,
+    };
+    Some(ManagementRequest::AllClients(kind.into()))
 }
 
 /// Asks a node, or all others, for some of their clients. Those of older versions do not understand the question, and are
@@ -38,16 +39,17 @@ pub(crate) async fn ask(
     question: ClientsQuestion,
 ) -> Vec<(u64, ClientsAnswer)> {
     let what = question.what;
-    let (all, some) = (Question::of(what).as_ref().map(encode_question), encode_question(&Question::Clients(question)));
+    let capability = match what {
+        ClientsOf::Connections | ClientsOf::Channels | ClientsOf::Consumers => Capability::NodeStatistics,
+        ClientsOf::StreamConnections | ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => {
+            Capability::StreamClientLists
+        }
+    };
+    let some = ManagementRequest::Clients(question.into());
     let asked = others(peers).filter(|other| node.is_none_or(|node| node == other.0)).map(|node| {
-        let is_new = match what {
-            ClientsOf::Connections | ClientsOf::Channels | ClientsOf::Consumers => peers.tells_statistics(node),
-            ClientsOf::StreamConnections | ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => {
-                peers.lists_stream_clients(node)
-            }
-        };
-        let question = if is_new { Some(some.clone()) } else { all.clone() };
-        let answer = question.map(|question| peers.ask(node, question, LIMIT));
+        let is_new = peers.peer_has(node, capability);
+        let request = if is_new { Some(some.clone()) } else { all_of(what) };
+        let answer = request.map(|request| peers.request(node, request.into(), LIMIT));
         async move {
             let answer = usable(peers, node, answer?.await)?;
             Some((node.0, if is_new { ClientsAnswer::Told(answer) } else { ClientsAnswer::All(decoded(&answer)) }))
@@ -58,25 +60,28 @@ pub(crate) async fn ask(
 
 /// Returns all clients of all nodes that answer, in the form of older versions.
 pub(crate) async fn list(peers: &Replication, what: ClientsOf) -> Vec<Value> {
-    let Some(question) = Question::of(what) else { return Vec::new() };
-    let all = ask_all(peers, peers.nodes(), &question).await.into_iter().flat_map(|answer| decoded(&answer));
+    let Some(request) = all_of(what) else { return Vec::new() };
+    let all = ask_all(peers, peers.nodes(), request).await.into_iter().flat_map(|answer| decoded(&answer));
     all.filter(|item| what != ClientsOf::StreamConnections || item["protocol"] == STREAM_PROTOCOL).collect()
 }
 
 /// Closes a connection, at whichever node it is. Returns whether there was one.
 pub(crate) async fn close(peers: &Replication, name: String, reason: String) -> bool {
-    let answers = ask_all(peers, peers.nodes(), &Question::Close { name, reason }).await;
+    let answers =
+        ask_all(peers, peers.nodes(), ManagementRequest::CloseConnection(CloseRequest { name, reason })).await;
     answers.iter().any(|answer| **answer == *b"true")
 }
 
 /// Closes a user's connections to the other nodes.
 pub(crate) async fn close_of_user(peers: &Replication, user: String, reason: String) {
-    let (new, old): (Vec<NodeId>, Vec<NodeId>) = others(peers).partition(|node| peers.tells_statistics(*node));
-    ask_all(peers, new, &Question::CloseOfUser { user: user.clone(), reason: reason.clone() }).await;
-    for answer in ask_all(peers, old.clone(), &Question::Connections).await {
+    let (new, old): (Vec<NodeId>, Vec<NodeId>) =
+        others(peers).partition(|node| peers.peer_has(*node, Capability::NodeStatistics));
+    let close = |name: &str| CloseRequest { name: name.to_owned(), reason: reason.clone() };
+    ask_all(peers, new, ManagementRequest::CloseConnectionsOfUser(close(&user))).await;
+    for answer in ask_all(peers, old.clone(), ManagementRequest::AllClients(ClientKind::Connections.into())).await {
         for connection in decoded(&answer).into_iter().filter(|connection| connection["user"] == *user) {
-            let name = connection["name"].as_str().unwrap_or_default().to_owned();
-            ask_all(peers, old.clone(), &Question::Close { name, reason: reason.clone() }).await;
+            let name = connection["name"].as_str().unwrap_or_default();
+            ask_all(peers, old.clone(), ManagementRequest::CloseConnection(close(name))).await;
         }
     }
 }
@@ -86,10 +91,9 @@ fn others(peers: &Replication) -> impl Iterator<Item = NodeId> + use<> {
     peers.nodes().into_iter().filter(move |node| *node != here)
 }
 
-pub(super) async fn ask_all(peers: &Replication, nodes: Vec<NodeId>, question: &Question) -> Vec<bytes::Bytes> {
-    let question = encode_question(question);
+pub(super) async fn ask_all(peers: &Replication, nodes: Vec<NodeId>, request: ManagementRequest) -> Vec<bytes::Bytes> {
     let asked = nodes.into_iter().map(|node| {
-        let answer = peers.ask(node, question.clone(), LIMIT);
+        let answer = peers.request(node, request.clone().into(), LIMIT);
         async move { usable(peers, node, answer.await) }
     });
     futures_util::future::join_all(asked).await.into_iter().flatten().collect()

@@ -3,13 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use broker_core::{Broker, LoginCursor};
+use capabilities::Capability;
 use futures_util::future::join_all;
-use replication::{PeerAsk, Replication};
+use replication::{PeerAsk, Replication, requests::ManagementRequest};
 use telemetry::{Shutdown, task::TaskKind};
 use tokio::time::{sleep, timeout};
 use types::NodeId;
-
-use super::{Question, encode_question};
 
 /// The pause between rounds. Logins that a node verified so shortly before it failed are hashed again.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -37,7 +36,7 @@ pub async fn follow_login_caches(broker: Arc<Broker>, peers: Replication, shutdo
 
 async fn round(broker: &Broker, peers: &Replication, cursors: &mut BTreeMap<NodeId, LoginCursor>) {
     let mut others = peers.nodes();
-    others.retain(|node| *node != peers.node() && peers.shares_logins(*node));
+    others.retain(|node| *node != peers.node() && peers.peer_has(*node, Capability::SharedLogins));
     cursors.retain(|node, _| others.contains(node));
     for node in others {
         cursors.entry(node).or_default();
@@ -46,7 +45,8 @@ async fn round(broker: &Broker, peers: &Replication, cursors: &mut BTreeMap<Node
 }
 
 async fn learn(broker: &Broker, peers: &Replication, node: NodeId, cursor: &mut LoginCursor) {
-    let ask = |question| peers.ask(node, encode_question(&Question::LoginCache(question)), ROUND_TIMEOUT);
+    let ask =
+        |question: Vec<u8>| peers.request(node, ManagementRequest::LoginCache(question.into()).into(), ROUND_TIMEOUT);
     if let Ok(Err(error)) = timeout(ROUND_TIMEOUT, broker.learn_logins(cursor, ask)).await {
         tracing::debug!(%node, %error, "cannot copy another node's cached logins, retrying");
     }

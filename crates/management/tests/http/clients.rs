@@ -15,10 +15,9 @@ use broker_core::{
     Broker,
     listing::{Link, LinkSession},
 };
-use management::{Answers, ClientsAnswer, ClientsQuestion, ImportProgress};
-use replication::PeerAnswer;
+use management::{ClientsAnswer, ClientsQuestion, ImportProgress, PeerRequestHandler};
+use replication::{RequestHandler, requests::ManagementRequest};
 use serde_json::{Value, json};
-use types::NodeId;
 
 use self::client::{Client, consume, short};
 use crate::{
@@ -36,7 +35,7 @@ const MONITOR: Option<(&str, &str)> = Some(("monitor", "pw"));
 #[derive(Debug)]
 pub(crate) enum Neighbour {
     /// It understands all questions.
-    New(Answers),
+    New(PeerRequestHandler),
     /// It only tells everything.
     Old(Vec<Value>),
 }
@@ -45,8 +44,7 @@ impl Neighbour {
     pub(crate) async fn answer(&self, question: ClientsQuestion) -> ClientsAnswer {
         match self {
             Neighbour::New(answers) => {
-                let question = json!({ "clients": question }).to_string();
-                ClientsAnswer::Told(answers.answer(NodeId(1), question.into()).await)
+                ClientsAnswer::Told(answers.handle(ManagementRequest::Clients(question.into())).await)
             }
             Neighbour::Old(items) => ClientsAnswer::All(items.clone()),
         }
@@ -202,7 +200,12 @@ async fn sessions_are_shown_through_any_node_to_those_who_see_the_connection() {
     let _clients = [connect(&here, "owner", 2).await, connect(&there, "owner", 3).await];
     let links = vec![Link { name: "<b>orders</b>".into(), is_incoming: true, credit: 5, ..Link::default() }];
     there.clients()[0].note_link_sessions(vec![LinkSession { channel: 4, links, ..LinkSession::default() }]);
-    let answers = Answers { name: "node2".into(), broker: there, turn: Arc::new(ImportProgress::new(false)) };
+    let answers = PeerRequestHandler {
+        name: "node2".into(),
+        broker: there,
+        turn: Arc::new(ImportProgress::new(false)),
+        statistics: None,
+    };
     let old = json!({"name": name(4), "user": "owner", "vhost": "/"});
     let server = start(&here, vec![Neighbour::New(answers), Neighbour::Old(vec![old])]).await;
     let sessions = |host| format!("{}/sessions", path(host));
@@ -248,7 +251,12 @@ async fn a_page_is_made_of_what_all_nodes_have() {
     for channel in [2, 3] {
         clients[3].open_channel(channel).await;
     }
-    let new = Answers { name: "node2".to_owned(), broker: there, turn: Arc::new(ImportProgress::new(false)) };
+    let new = PeerRequestHandler {
+        name: "node2".to_owned(),
+        broker: there,
+        turn: Arc::new(ImportProgress::new(false)),
+        statistics: None,
+    };
     let old = json!({"name": name(7), "user": "owner", "vhost": "/", "node": "node3", "channels": 2, "ssl": false});
     let server = start(&here, vec![Neighbour::New(new), Neighbour::Old(vec![old])]).await;
     let all: Vec<String> = (2..=7).map(name).collect();

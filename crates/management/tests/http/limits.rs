@@ -1,5 +1,6 @@
 //! Quotas: how they are set, exported and counted, and who sees their usage.
 
+use capabilities::DataFormat;
 use metadata::{Command, Quota};
 use serde_json::{Value, json};
 
@@ -13,7 +14,7 @@ const PARAMETER: &str = "PUT /api/parameters/vhost-limits/x/limits";
 
 async fn with_quotas() -> Server {
     let (fake, server) = site().await;
-    fake.change(Command::adopt_format_4());
+    fake.change(Command::adopt(DataFormat::V4));
     server
 }
 

@@ -383,7 +383,10 @@ async fn tools_learn_what_they_ask_first() {
     let (_, flags) = admin(&server, "GET /api/feature-flags", "").await;
     for flag in flags.as_array().unwrap() {
         // Only a node's own start switches the data format by itself.
-        let is_format = matches!(flag["name"].as_str(), Some("data_format_3" | "named_stream_state" | "data_format_4"));
+        let is_format = matches!(
+            flag["name"].as_str(),
+            Some("data_format_3" | "named_stream_state" | "data_format_4" | "data_format_5")
+        );
         assert_eq!(flag["state"], if is_format { "disabled" } else { "enabled" }, "{flag}");
         let route = format!("PUT /api/feature-flags/{}/enable", flag["name"].as_str().unwrap());
         check(&server, &[(&route, "{}", 204)]).await;

@@ -15,8 +15,10 @@ impl Cluster {
         if let ClusterCommand::Record(founded) = command {
             return Ok(Reply::Done(self.record(founded)));
         }
-        // A feature level is enabled in every cluster, also in one whose members never change.
-        if !self.is_recorded() && !matches!(command, ClusterCommand::UseFeatureLevel { .. }) {
+        // Every cluster is upgraded, also one whose members never change.
+        if !self.is_recorded()
+            && !matches!(command, ClusterCommand::UseFeatureLevel { .. } | ClusterCommand::HoldUpgrade(_))
+        {
             return Err(Refusal::NotRecorded);
         }
         match command {
@@ -53,8 +55,10 @@ impl Cluster {
             ClusterCommand::MetadataRestarted(node) => {
                 self.metadata_restarted(*node).map(|()| Reply::Done(Change::Updated))
             }
-            // The machine keeps the feature level, the moves and the zones, beside the cluster.
-            ClusterCommand::Move(_) | ClusterCommand::UseFeatureLevel { .. } => Ok(Reply::Done(Change::Unchanged)),
+            // The machine keeps the feature level, the hold, the moves and the zones, beside the cluster.
+            ClusterCommand::Move(_) | ClusterCommand::UseFeatureLevel { .. } | ClusterCommand::HoldUpgrade(_) => {
+                Ok(Reply::Done(Change::Unchanged))
+            }
             ClusterCommand::SetZone { node, zone: _ } => {
                 self.need_members(std::iter::once(node))?;
                 Ok(Reply::Done(Change::Unchanged))

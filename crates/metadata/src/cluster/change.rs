@@ -69,8 +69,8 @@ pub enum ClusterCommand {
         /// Its zone; empty: none.
         zone: ShortStr,
     },
-    /// Allows what is new up to a feature level in all logs: see [`Machine::feature_level`](crate::Machine::feature_level).
-    /// Changes nothing when the cluster uses that level or a higher one.
+    /// Allows what is new up to a feature level in all logs: see [`Command::adopt`](crate::Command::adopt).
+    /// Changes nothing when the cluster uses that level or a higher one. Otherwise it is refused while the upgrade is held.
     UseFeatureLevel {
         /// The level, which all members must understand.
         level: u32,
@@ -102,6 +102,8 @@ pub enum ClusterCommand {
     Recover(super::Recovery),
     /// Notes that the metadata group has restarted from this node's replica, which may lack changes. From data format 4 on.
     MetadataRestarted(NodeId),
+    /// Keeps the cluster at its data format, or releases it. From data format 5 on.
+    HoldUpgrade(bool),
 }
 
 /// A node that asks to be a member, for [`ClusterCommand::Admit`].
@@ -178,4 +180,7 @@ pub enum ClusterRefusal {
     /// A forced recovery has shut the member out.
     #[error("a recovery has declared the node lost: empty its data directory to let it join as a new one")]
     Lost,
+    /// An operator holds the upgrade.
+    #[error("the upgrade is held: `quorate ctl upgrade finish` releases it")]
+    UpgradeHeld,
 }

@@ -1,5 +1,6 @@
 //! `Cluster` changes the cluster, or tells where a member stands. When it removes a member, the queues in that member's memory are deleted or moved.
 
+use capabilities::Level;
 use types::{GroupId, NodeId, QueueId, Timestamp};
 
 use super::node_gone;
@@ -21,6 +22,12 @@ pub(crate) fn apply(
         ClusterCommand::Move(ref command) => {
             return machine.apply_move(command, events).map(Reply::Done).map_err(Refusal::Cluster);
         }
+        ClusterCommand::UseFeatureLevel { level } => {
+            let change = machine.use_level(Level::new(level)).map_err(Refusal::Cluster)?;
+            events.extend((change == Change::Updated).then_some(Event::ClusterChanged));
+            return Ok(Reply::Done(change));
+        }
+        ClusterCommand::HoldUpgrade(is_held) => return Ok(Reply::Done(machine.hold_upgrade(is_held))),
         ClusterCommand::SetState { node, state: MemberState::Leaving, force: false } => {
             check_large_groups(machine, node)?
         }
@@ -31,13 +38,6 @@ pub(crate) fn apply(
     if let ClusterCommand::SetZone { node, zone } = command {
         machine.zones.set(*node, zone);
         reply = Reply::Done(if machine.zones == before.1 { Change::Unchanged } else { Change::Updated });
-    }
-    if let ClusterCommand::UseFeatureLevel { level } = *command
-        && level > machine.feature_level
-    {
-        machine.feature_level = level;
-        reply = Reply::Done(Change::Updated);
-        events.push(Event::ClusterChanged);
     }
     machine.zones.keep_members(&machine.cluster);
     if let ClusterCommand::Abandon { node, .. } = command {

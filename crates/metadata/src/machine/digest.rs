@@ -47,6 +47,7 @@ fn put_record(out: &mut BytesMut, record: &Record) {
             out.put_u8(13);
             out.put_u32_le(*level);
         }
+        Record::UpgradeHold => out.put_u8(16),
         Record::Moves(moves) => {
             out.put_u8(14);
             put_bytes(out, format!("{moves:?}").as_bytes());

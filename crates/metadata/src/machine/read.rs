@@ -38,12 +38,6 @@ impl Machine {
         &self.cluster
     }
 
-    /// Returns the feature level that was enabled for the cluster's logs, or zero when none was. Nodes of a lower level
-    /// cannot be members any more.
-    pub fn feature_level(&self) -> u32 {
-        self.feature_level
-    }
-
     /// Returns the availability zones, or racks, of the members that have told theirs.
     pub fn zones(&self) -> &Zones {
         &self.zones

@@ -1,5 +1,6 @@
 //! Turns the machine into a list of records, and back: this is what a snapshot is made of.
 
+use capabilities::Level;
 use types::{QueueId, ShortStr};
 
 use super::{InvariantBroken, Machine, VhostState};
@@ -24,6 +25,8 @@ pub enum Record {
     Zones(Zones),
     /// The feature level that the cluster uses; missing until one is enabled. Nodes of levels below 8 do not know it.
     FeatureLevel(u32),
+    /// The next upgrade is held. From data format 5 on.
+    UpgradeHold,
     /// A vhost.
     Vhost(Vhost),
     /// A user.
@@ -111,7 +114,8 @@ impl Machine {
         std::iter::once(head)
             .chain(cluster.map(Record::Cluster))
             .chain(zones.map(Record::Zones))
-            .chain((self.feature_level > 0).then_some(Record::FeatureLevel(self.feature_level)))
+            .chain((self.level != Level::default()).then(|| Record::FeatureLevel(self.level.number())))
+            .chain(self.is_upgrade_held.then_some(Record::UpgradeHold))
             .chain(self.vhosts().cloned().map(Record::Vhost))
             .chain(self.users().cloned().map(Record::User))
             .chain(permissions)
@@ -175,7 +179,8 @@ impl Machine {
             Record::Zones(zones) => self.zones = zones,
             Record::Moves(moves) => self.moves = moves,
             Record::Creator(object, creator) => self.note_creator(object, &creator).ok_or(RestoreError::OutOfOrder)?,
-            Record::FeatureLevel(level) => self.feature_level = level,
+            Record::FeatureLevel(level) => self.level = Level::new(level),
+            Record::UpgradeHold => self.is_upgrade_held = true,
             Record::Vhost(vhost) => {
                 let (name, tags) = (vhost.name.compact(), vhost.tags.iter().map(|tag| tag.compact()).collect());
                 self.insert_vhost(Vhost { name, tags, ..vhost }, events);
@@ -250,6 +255,7 @@ impl Machine {
             | Record::Moves(_)
             | Record::Creator(..)
             | Record::FeatureLevel(_)
+            | Record::UpgradeHold
             | Record::Vhost(_)
             | Record::User(_)
             | Record::Permissions { .. }

@@ -1,16 +1,18 @@
 //! Streams in data format 2, which stored a stream as a `quorum` queue whose argument `x-queue-type` says `stream`.
 
+use capabilities::Capability;
+
 use super::is_asked;
 use crate::{Machine, Queue, QueueType};
 
-/// Format 2 begins with the cluster's first signing key.
-pub(super) fn has_format_2(machine: &Machine) -> bool {
+/// Format 2 takes streams from the cluster's first signing key on.
+pub(super) fn has_streams(machine: &Machine) -> bool {
     machine.signing_keys().next().is_some()
 }
 
 /// Returns a queue as it is stored. Until the cluster adopts format 3, older nodes have to read it.
 pub(crate) fn stored(machine: &Machine, mut queue: Queue) -> Queue {
-    if queue.is_stream() && !machine.has_stream_format() {
+    if queue.is_stream() && !machine.has(Capability::StreamMachine) {
         queue.declared_type = QueueType::Quorum;
     }
     queue

@@ -1,5 +1,6 @@
 //! When a cluster takes streams, and how it stores them.
 
+use capabilities::{Capability, DataFormat};
 use metadata::{Command, DeclareQueue, Machine, PutGlobalParameter, QueueType, Record, Refusal, senders::KEY_PREFIX};
 use types::ShortStr;
 
@@ -19,8 +20,8 @@ fn stored_type(machine: &Machine) -> Option<QueueType> {
 fn streams_are_refused_in_format_1_and_need_no_signing_key_in_format_3() {
     let mut world = World::new();
     assert!(matches!(world.refused(Command::DeclareQueue(stream())), Refusal::InvalidArg { .. }));
-    world.apply(Command::adopt_stream_format());
-    assert!(world.machine.has_stream_format() && !world.machine.cluster().is_recorded());
+    world.apply(Command::adopt(DataFormat::V3));
+    assert!(world.machine.has(Capability::StreamMachine) && !world.machine.cluster().is_recorded());
     let id = world.declare(stream());
     assert_eq!(world.machine.queue_by_id(id).map(|queue| queue.declared_type), Some(QueueType::Stream));
     let transient = DeclareQueue { name: ShortStr::from_static("t"), durable: false, ..stream() };
@@ -47,6 +48,6 @@ fn a_stream_is_stored_as_a_quorum_queue_until_the_switch() {
     for expected in [QueueType::Quorum, QueueType::Stream] {
         assert_eq!(stored_type(&world.machine), Some(expected));
         assert_eq!(Machine::from_records(world.machine.records()).as_ref(), Ok(&world.machine));
-        world.apply(Command::adopt_stream_format());
+        world.apply(Command::adopt(DataFormat::V3));
     }
 }

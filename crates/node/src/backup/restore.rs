@@ -114,13 +114,7 @@ fn build(
     options.memory_bytes = server::store_memory_bytes(config);
     options.keys = config.seal_keys()?;
     let store = RocksStore::open(path, options).with_context(|| format!("cannot create {}", path.display()))?;
-    if contents.metadata.has_format_4() {
-        store.mark_format_4()?;
-    } else if contents.metadata.has_stream_format() {
-        store.mark_target_sets()?;
-    } else if contents.metadata.uses_senders() {
-        store.mark_stamped()?;
-    }
+    store.raise_format(contents.metadata.data_format())?;
     let store: Arc<dyn LogStore> = store;
     Ok(restore::into_store(contents, cluster, &store)?)
 }

@@ -461,6 +461,23 @@ test("a scrub is started on one node, and its end is shown", async () => {
     .waitFor();
 });
 
+test("an upgrade is held and finished", async () => {
+  const isHeld = async () => ((await cluster.api("GET", "upgrade")) as { hold: boolean }).hold;
+  await visit(page, ["nodes"]);
+  await page
+    .getByRole("region", { name: "Versions" })
+    .getByRole("row", { name: /^n2 \d+\.\d+\.\d+ / })
+    .waitFor();
+  await page.getByRole("button", { name: "Hold upgrades…" }).click();
+  await page.getByRole("dialog").locator("button[type=submit]").click();
+  await page.getByText("Upgrades are held by an operator.").waitFor();
+  expect(await isHeld()).toBe(true);
+  await page.getByRole("button", { name: "Finish the upgrade…" }).click();
+  await page.getByRole("dialog").locator("button[type=submit]").click();
+  await page.getByText("No upgrade is in progress.").waitFor();
+  expect(await isHeld()).toBe(false);
+});
+
 test("lost messages are shown with their queue, and dropped after a confirmation", async () => {
   // The fault tests damage disks. Here only the reports are replaced, and the drop reaches the node.
   const { page, context, complaints } = await openWindow(browser);

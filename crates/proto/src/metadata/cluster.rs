@@ -45,6 +45,7 @@ pub(super) fn command_to_wire(command: &ClusterCommand) -> wire::ClusterCommand 
         ClusterCommand::Forget(node) => W::Forget(node.0),
         ClusterCommand::Recover(recovery) => W::Recover(recovery_to_wire(recovery)),
         ClusterCommand::MetadataRestarted(node) => W::MetadataRestarted(node.0),
+        ClusterCommand::HoldUpgrade(is_held) => W::HoldUpgrade(*is_held),
         ClusterCommand::Move(command) => W::Move(super::moves::command_to_wire(command)),
     };
     wire::ClusterCommand { command: Some(command) }
@@ -81,6 +82,7 @@ pub(super) fn command_from_wire(command: wire::ClusterCommand) -> Option<Cluster
         W::Forget(node) => ClusterCommand::Forget(NodeId(node)),
         W::Recover(recovery) => ClusterCommand::Recover(recovery_from_wire(recovery)),
         W::MetadataRestarted(node) => ClusterCommand::MetadataRestarted(NodeId(node)),
+        W::HoldUpgrade(is_held) => ClusterCommand::HoldUpgrade(is_held),
         W::Move(c) => ClusterCommand::Move(super::moves::command_from_wire(c)?),
     })
 }

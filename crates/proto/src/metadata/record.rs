@@ -27,6 +27,7 @@ pub(super) fn to_wire(record: &Record) -> wire::Record {
         Record::Moves(moves) => W::Moves(super::moves::to_wire(moves)),
         Record::Creator(object, creator) => W::Created(quotas::created_to_wire(object, creator)),
         Record::FeatureLevel(level) => W::FeatureLevel(*level),
+        Record::UpgradeHold => W::UpgradeHold(true),
         Record::Vhost(vhost) => W::Vhost(vhost_to_wire(vhost)),
         Record::User(user) => W::User(wire::PutUser {
             user: user.name.bytes(),
@@ -164,6 +165,7 @@ pub(super) fn from_wire(record: wire::Record) -> Option<Record> {
         W::Moves(moves) => Record::Moves(super::moves::from_wire(moves)?),
         W::Created(created) => quotas::created_from_wire(created)?,
         W::FeatureLevel(level) => Record::FeatureLevel(level),
+        W::UpgradeHold(_) => Record::UpgradeHold,
         W::Vhost(vhost) => Record::Vhost(vhost_from_wire(vhost)?),
         W::User(user) => Record::User(User {
             name: name(user.user)?,

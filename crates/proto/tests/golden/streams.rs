@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a helper that fails fails its test")]
 
 use bytes::Bytes;
+use capabilities::{Capability, DataFormat};
 use metadata::QueueType;
 use proto::{chunk, metadata as meta, stream_query};
 use queue::{At, Chunk, Command, Machine, Outcome};
@@ -70,7 +71,7 @@ fn a_checkpoint_of_format_2_is_whole_before_and_after_the_switch() {
     assert_whole(&machine);
     assert_eq!(machine.snapshot(), stored, "older nodes read what is written before the switch");
     apply(&mut machine, Chunk { commands: vec![Command::AdoptStreamFormat], ..Chunk::default() });
-    assert!(machine.has_stream_format() && machine.sources().next().is_none());
+    assert!(machine.has(Capability::StreamMachine) && machine.sources().next().is_none());
     assert_whole(&machine);
     assert_whole(&Machine::restore(machine.snapshot()).unwrap());
 }
@@ -82,7 +83,7 @@ fn streams_in_the_metadata_of_format_2_have_their_type_and_are_written_as_ever_u
     let types: Vec<_> = machine.queues().map(|queue| queue.declared_type).collect();
     assert_eq!(types, [QueueType::Stream, QueueType::Stream, QueueType::Classic]);
     assert_eq!(meta::encode_snapshot(&machine), stored);
-    machine.apply(&metadata::Command::adopt_stream_format(), Timestamp(1));
+    machine.apply(&metadata::Command::adopt(DataFormat::V3), Timestamp(1));
     assert_eq!(meta::decode_snapshot(meta::encode_snapshot(&machine)).unwrap(), machine);
 }
 

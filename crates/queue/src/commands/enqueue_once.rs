@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use capabilities::Capability;
 use types::QueueId;
 
 use super::{
@@ -40,9 +41,8 @@ fn apply_part(
     Provenance { source, tenant, positions }: &Provenance,
     out: &mut Outcome,
 ) -> Reply {
-    // Older formats cannot store receipts.
-    machine.adopt_stream_format(out);
-    let tenant = if machine.has_format_4() { *tenant } else { 0 };
+    machine.adopt(Capability::Links, out);
+    let tenant = if machine.has(Capability::TenantReceipts) { *tenant } else { 0 };
     let mut receipt = machine.receipts.take(*source, tenant, machine.time);
     let (mut not_taken, mut fates) = (NotTaken::default(), vec![Fate::default(); positions.len()]);
     let places = |SlotRange { first, count }| -> Option<Range<usize>> {

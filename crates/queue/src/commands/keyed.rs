@@ -1,5 +1,6 @@
 //! `Keyed` claims client ids, and stores and finds notes and retained messages.
 
+use capabilities::Capability;
 use types::{MessageRef, QueueId};
 
 use super::Scope;
@@ -16,8 +17,7 @@ pub(super) fn apply(
     command: &KeyedCommand,
     out: &mut Outcome,
 ) -> Reply {
-    // Older formats cannot store keyed state.
-    machine.adopt_stream_format(out);
+    machine.adopt(Capability::ClientIds, out);
     let reply = machine.with_queue(queue, out, |state, work| {
         let reply = apply_to(state, scope, number, command, work);
         state.keyed_due(&mut 0, work);

@@ -1,5 +1,6 @@
 //! `Lease` sets how long a queue outlives a consumer, and may end the other consumers.
 
+use capabilities::Capability;
 use types::{ConsumerKey, QueueId};
 
 use crate::{CancelReason, Cancelled, Machine, Outcome, Refusal, Reply, leases::Holding};
@@ -12,8 +13,7 @@ pub(super) fn apply(
     holder: Option<u64>,
     out: &mut Outcome,
 ) -> Reply {
-    // Older formats cannot store leases.
-    machine.adopt_stream_format(out);
+    machine.adopt(Capability::ClientIds, out);
     let reply = machine.with_queue(queue, out, |state, work| {
         if !state.is_attached(&consumer) {
             return Reply::Refused(Refusal::NoSuchConsumer);
@@ -28,7 +28,7 @@ pub(super) fn apply(
         }
         let leases = state.leases.get_or_insert_default();
         if let Some(holder) = holder
-            && work.has_format_4
+            && work.format.has(Capability::LeaseHolders)
         {
             leases.hold(holder, Holding::Attached(consumer));
         }

@@ -4,6 +4,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use capabilities::Capability;
 use types::{QueueId, Timestamp};
 
 use super::Scope;
@@ -32,7 +33,7 @@ pub struct Restart {
 }
 
 pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome) -> Reply {
-    machine.adopt_stream_format(out);
+    machine.adopt(Capability::QueueMoves, out);
     follow_moves(machine, restart, out);
     machine.resume_without_sessions(restart.now, out);
     for Producer { node, boot } in machine.producers() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::{Buf, Bytes};
+use capabilities::Capability;
 use types::{ConsumerKey, NodeId, SessionId, ShortStr, Timestamp};
 
 use super::{
@@ -67,7 +68,7 @@ impl Queue {
                 if changes_user {
                     notes.insert(INHERITED_NOTE, Bytes::from_static(&[1]));
                 }
-            } else if work.has_format_4 {
+            } else if work.format.has(Capability::LeaseHolders) {
                 notes = old.ended_shares();
             }
             if discarded_ms > 0 {
@@ -130,7 +131,7 @@ impl Queue {
         if !keyed.clients.has_room_for(&claim.id, will) {
             return Err(Refusal::TooManyNames);
         }
-        let awaited = if work.has_format_4 { &claim.awaited_nodes[..] } else { &[] };
+        let awaited = if work.format.has(Capability::OrderedTakeover) { &claim.awaited_nodes[..] } else { &[] };
         if let Some(consumer) = keyed.clients.owner_of(&claim.id)
             && awaited.contains(&consumer.session.node)
             && !is_overdue
@@ -185,5 +186,5 @@ impl Queue {
 }
 
 fn user_of<'c>(claim: &'c Claim, work: &Work<'_>) -> Option<&'c SessionUser> {
-    if work.has_format_4 { claim.user.as_ref() } else { None }
+    if work.format.has(Capability::SubscriberRecords) { claim.user.as_ref() } else { None }
 }

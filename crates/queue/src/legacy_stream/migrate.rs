@@ -15,11 +15,8 @@ use crate::{Machine, Outcome, live::Releaser, machine::NEVER, queue::Queue};
 type Marks = Vec<(NameHash, Option<u64>)>;
 
 impl Machine {
-    /// Switches the group to data format 3, unless it has that. Messages keep their offsets and references.
-    pub(crate) fn adopt_stream_format(&mut self, out: &mut Outcome) {
-        if std::mem::replace(&mut self.has_stream_format, true) {
-            return;
-        }
+    /// Moves all streams to the stream machine. Messages keep their offsets and references.
+    pub(crate) fn migrate_streams(&mut self, out: &mut Outcome) {
         let mut marks = self.marks_by_stream();
         self.sources.forget_marks();
         let mut releaser = Releaser::new(&mut self.live, &mut out.dead);

@@ -3,6 +3,7 @@
 use std::{cell::Cell, sync::Arc};
 
 use bytes::Bytes;
+use capabilities::Capability;
 use types::{MessageRef, QueueId};
 
 use super::Tables;
@@ -26,7 +27,7 @@ impl Machine {
                 queues: self.queues.get(&id).map(|queue| (id, Arc::clone(queue))).into_iter().collect(),
                 streams: self.streams.only(id),
                 parts: self.parts_of(id).map(|(transaction, part)| ((id, transaction), Arc::clone(part))).collect(),
-                has_stream_format: true,
+                format: Capability::QueueMoves.format(),
                 sources,
                 receipts,
                 ..Machine::default()

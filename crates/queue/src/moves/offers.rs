@@ -8,7 +8,7 @@ use std::{
 use types::{QueueId, Timestamp};
 
 use super::Tables;
-use crate::{Enqueue, Machine, Outcome, Reply};
+use crate::{Enqueue, Machine};
 
 /// A message that was in doubt when the tracking began is sent again within this time. Unit: milliseconds.
 const RESEND_MS_MAX: u64 = 5 * 60 * 1000;
@@ -29,17 +29,11 @@ pub(crate) struct Offers {
 }
 
 impl Machine {
-    /// Returns whether the group has applied [`Command::AdoptFormat4`](crate::Command::AdoptFormat4).
-    pub fn has_format_4(&self) -> bool {
-        self.moves.offers.is_some()
-    }
-
-    pub(crate) fn adopt_format_4(&mut self, out: &mut Outcome) -> Reply {
-        self.adopt_stream_format(out);
+    /// Begins to note the offers, when the group's format can store them.
+    pub(crate) fn track_offers(&mut self) {
         let has_rows = self.sources.len() + self.receipts.len() > 0;
         let complete_at = if has_rows { self.time.plus_ms(RESEND_MS_MAX) } else { Timestamp::default() };
-        self.moves.offers.get_or_insert_with(|| Offers { complete_at, ..Offers::default() });
-        Reply::Done
+        self.moves.offers = Some(Offers { complete_at, ..Offers::default() });
     }
 
     /// Notes the row for those queues of a command that use the group's tables.

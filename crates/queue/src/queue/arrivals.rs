@@ -1,5 +1,6 @@
 //! The times at which a queue's messages became ready, kept as a few marks instead of one time for each.
 
+use capabilities::Capability;
 use types::Timestamp;
 
 use super::{Queue, Work};
@@ -44,7 +45,7 @@ impl Queue {
     /// To be called before messages are added.
     #[inline]
     pub(super) fn note_arrival(&mut self, work: &Work<'_>) {
-        if !work.has_format_4 {
+        if !work.format.has(Capability::ArrivalTimes) {
             return;
         }
         if self.is_empty() {

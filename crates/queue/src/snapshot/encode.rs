@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use capabilities::Capability;
 use types::{ConsumerKey, MessageRef, QueueId, Timestamp};
 
 use super::{
@@ -139,7 +140,7 @@ impl Segments<'_> {
 }
 
 fn header(machine: &Machine, segments: u64, stream_segments: u64) -> Bytes {
-    let version = if machine.has_stream_format { VERSION } else { VERSION_BEFORE_STREAM_FORMAT };
+    let version = if machine.has(Capability::StreamMachine) { VERSION } else { VERSION_BEFORE_STREAM_FORMAT };
     let mut bytes = Vec::new();
     let queues = number::count(machine.queues.len());
     let nodes = number::count(machine.producers.iter().count());
@@ -154,7 +155,7 @@ fn header(machine: &Machine, segments: u64, stream_segments: u64) -> Bytes {
             varint::put(&mut bytes, value);
         }
     }
-    if machine.has_stream_format {
+    if machine.has(Capability::StreamMachine) {
         varint::put(&mut bytes, stream_segments);
     }
     Bytes::from(bytes)

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use capabilities::{Capability, DataFormat};
 use types::{QueueId, Timestamp};
 
 use super::{
@@ -80,6 +81,7 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, machine: &mut Machine, inac
         }
         (TAG_OFFERS, _) if moves.offers.is_none() => {
             moves.offers = Some(Offers { complete_at: Timestamp(values.value()?), ..Offers::default() });
+            machine.format = machine.format.at_least(DataFormat::V4);
         }
         (TAG_OFFERED, _) => {
             let offers = moves.offers.as_mut().ok_or("an offer comes before data format 4")?;
@@ -115,7 +117,7 @@ pub(super) fn finish(machine: &mut Machine, segments: Vec<Bytes>) -> Result<(), 
 /// Restores a machine with one queue or stream. It has no moves of its own, so snapshots nest only once.
 pub(crate) fn restore_one(segments: Vec<Bytes>) -> Result<Machine, RestoreError> {
     let machine = decode::restore(&mut (0..).zip(segments), false)?;
-    if machine.queue_count() != 1 || !machine.has_stream_format {
+    if machine.queue_count() != 1 || !machine.has(Capability::QueueMoves) {
         return Err(RestoreError::Contradiction("a move must have one queue in data format 3".to_owned()));
     }
     Ok(machine)

@@ -1,16 +1,12 @@
 //! Reads a group's streams, in either data format.
 
+use capabilities::Capability;
 use stream::{Answer, Index, Query, Retention, Stream, StreamPart, StreamStart, StreamState};
 use types::{MessageRef, QueueId};
 
 use crate::{ConsumerInfo, ConsumerOptions, Machine, PEEKED_MAX, Peeked, QueueStats};
 
 impl Machine {
-    /// Returns whether the group has adopted data format 3, in which streams have their own machine.
-    pub fn has_stream_format(&self) -> bool {
-        self.has_stream_format
-    }
-
     /// Returns where the messages of a stream lie, in order, from a place on: nothing while this replica has none there.
     pub fn read_stream(&self, queue: QueueId, start: StreamStart) -> impl Iterator<Item = StreamPart> + '_ {
         let start =
@@ -30,7 +26,11 @@ impl Machine {
 
     /// Answers a query about a stream.
     pub fn query_stream(&self, id: QueueId, query: &Query) -> Answer {
-        if self.has_stream_format { self.streams.query(id, query) } else { self.query_legacy_stream(id, query) }
+        if self.has(Capability::StreamMachine) {
+            self.streams.query(id, query)
+        } else {
+            self.query_legacy_stream(id, query)
+        }
     }
 
     pub(crate) fn stream_index(&self, id: QueueId) -> Option<&Index> {

@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use capabilities::Capability;
 use metadata::{Cluster, ClusterCommand, Observed, Plan};
 use tokio::time::Instant;
 use types::NodeId;
@@ -82,7 +83,7 @@ impl Supervisor<MetaMachine, Moves> {
         let mut observed = observe(self.node, cluster, &self.liveness, &self.group.health, &self.timers);
         let caught_up = |node: &NodeId| *node == self.node || self.group.is_caught_up(*node);
         observed.caught_up = cluster.members.keys().copied().filter(caught_up).collect();
-        if self.meta.read().has_stream_format() {
+        if self.meta.read().has(Capability::QueueMoves) {
             observed.groups_per_node = self.groups_per_node;
         }
         self.kept.look(cluster, &mut observed, Instant::now());
@@ -162,6 +163,7 @@ pub(crate) fn in_words(cluster: &Cluster, command: &ClusterCommand) -> String {
         | ClusterCommand::Forget(_)
         | ClusterCommand::Recover(_)
         | ClusterCommand::MetadataRestarted(_)
+        | ClusterCommand::HoldUpgrade(_)
         | ClusterCommand::Move(_)
         | ClusterCommand::Moved { .. }
         | ClusterCommand::Prefer { .. }

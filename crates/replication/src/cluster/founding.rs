@@ -15,6 +15,7 @@ pub(crate) mod plan;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use capabilities::Level;
 use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
 use proto::generated::peer::{FoundReply, FoundRequest, FoundingPlan, JoinReply, JoinRequest, Member, Members};
@@ -26,7 +27,6 @@ pub(crate) use self::known::NAME;
 use self::plan::Answered;
 use crate::{
     config::{Config, Founder},
-    features::Features,
     peers::{VERSION, found_at, join_at},
 };
 
@@ -324,7 +324,7 @@ impl Founding {
             uuid: self.uuid.clone(),
             address: self.own_address().unwrap_or_default(),
             version: VERSION,
-            features: Features::OWN.0,
+            features: Level::OWN.number(),
             zone: self.zone.to_string(),
         }
     }

@@ -7,6 +7,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
+use capabilities::Capability;
 use prost::Message as _;
 use proto::generated::peer::{FoundReply, FoundRequest, Member, Members};
 use sha2::{Digest, Sha256};
@@ -64,6 +65,7 @@ pub enum RecoverError {
 ///
 /// # Errors
 /// When the data directory belongs to no cluster, or the disk fails.
+#[deprecated(note = "use `members_up_in`")]
 pub async fn members_up(
     store: &Arc<dyn LogStore>,
     configured: &[Founder],
@@ -162,7 +164,7 @@ pub(crate) fn read_nodes(store: &dyn LogStore, key: &str) -> Result<BTreeSet<Nod
 /// Writes such a value. Blocks until it is durable.
 pub(crate) fn write_nodes(store: &dyn LogStore, key: &str, nodes: &BTreeSet<NodeId>) -> Result<(), storage::Error> {
     // An older version would ignore it.
-    store.mark_format_4()?;
+    store.raise_format(Capability::ForcedRecovery.format())?;
     store.write_node_value(key, nodes.iter().flat_map(|node| node.0.to_le_bytes()).collect())
 }
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::Capability;
 use metadata::{Cluster, Command, Home, Moves, NodeGone, Record};
 use proto::generated::peer::FoundRequest;
 use storage::{Checkpoint, Completion, InstalledSnapshot, LogStore};
@@ -79,7 +80,7 @@ pub fn into_store(
         (Founding::found_alone(config, contents.manifest().shards, store)?, config.environment.clock.now());
     let mut metadata = without_members(&contents.metadata, contents.generation(), node, now)?;
     if !contents.manifest().left_out.is_empty() {
-        metadata.apply(&Command::adopt_format_4(), now);
+        metadata.apply(&Command::adopt(Capability::PartialRestore.format()), now);
     }
     install(store, (GroupId::META, node), 0, proto::metadata::encode_snapshot(&metadata), Vec::new())?;
     let (mut batch, mut bytes) = (BTreeMap::<GroupId, Vec<_>>::new(), 0);

@@ -49,8 +49,8 @@ pub(crate) struct MetaState {
     pending: Mutex<Pending>,
     members: Arc<Members>,
     changes: Changes,
-    /// Mirrors the machine, for those who cannot lock it.
-    pub has_format_4: Arc<AtomicBool>,
+    /// Set once the cluster has the latest format of groups. It mirrors the machine, for readers that cannot lock it.
+    pub has_latest_group_format: Arc<AtomicBool>,
     spread: Arc<Spread>,
 }
 
@@ -83,7 +83,7 @@ impl MetaState {
             pending: Mutex::default(),
             members,
             changes: Changes::default(),
-            has_format_4: Arc::default(),
+            has_latest_group_format: Arc::default(),
             spread: Arc::default(),
         }
     }
@@ -93,7 +93,8 @@ impl MetaState {
     }
 
     fn mirror_format(&self) {
-        self.has_format_4.store(self.read().has_format_4(), Ordering::Release);
+        self.has_latest_group_format
+            .store(self.read().data_format().includes(queue::GROUP_FORMAT_LATEST), Ordering::Release);
     }
 
     /// Queues whose settings have changed.

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 
+use capabilities::{Capability, Level, Missing};
 use metadata::{Admission, ClusterCommand, ClusterRefusal, Command, MemberState, Plan, Refusal, Reply};
 use proto::generated::peer::{JoinReply, JoinRequest};
 use tokio::sync::watch;
@@ -17,7 +18,6 @@ use crate::{
         chores::{in_words, observe},
         founding::{self, members_to_wire},
     },
-    features::Features,
     meta::members::OwnState,
     peers,
 };
@@ -96,6 +96,12 @@ pub enum ClusterError {
 }
 
 /// The state of groups and members.
+impl From<Missing> for ClusterError {
+    fn from(missing: Missing) -> Self {
+        ClusterError::Refused(missing.to_string())
+    }
+}
+
 impl Replication {
     /// Returns the state of all groups, as this node sees them.
     pub fn status(&self) -> Vec<GroupStatus> {
@@ -278,7 +284,7 @@ impl Inner {
         let mut observed = observe(self.identity.node, &cluster, &self.liveness, &self.health, &self.config.timers);
         // Whether a newcomer has caught up only the leader knows.
         observed.caught_up.clear();
-        if self.meta.read().has_stream_format() && self.meta.known_leader() == Some(self.identity.node) {
+        if self.meta.read().has(Capability::QueueMoves) && self.meta.known_leader() == Some(self.identity.node) {
             observed.groups_per_node = founding::plan::groups_per_node(&self.config);
         }
         let zones = self.meta.read().zones().clone();
@@ -331,34 +337,11 @@ impl Inner {
     }
 
     pub(super) async fn change(&self, command: ClusterCommand) -> Result<Reply, ClusterError> {
-        if let Some(old) = self.older(Features::MEMBERS) {
-            return Err(ClusterError::Refused(format!(
-                "{old} runs an older version that cannot change the cluster: upgrade it first"
-            )));
-        }
+        self.require(Capability::MembershipChanges)?;
         match self.meta.propose(&Command::Cluster(command)).await? {
             Reply::Refused(refusal) => Err(ClusterError::Refused(refusal.reply_text())),
             reply => Ok(reply),
         }
-    }
-
-    /// Describes a member that is known to have a lower feature level; `None` when there is none.
-    pub(super) fn older(&self, than: Features) -> Option<String> {
-        let cluster = self.members.cluster();
-        let mut others = cluster.members.values().filter(|member| member.node != self.identity.node);
-        let old = others.find(|member| self.liveness.is_older(member.node, than, self.config.timers.replace_after))?;
-        Some(format!("node {} ({})", old.node, old.name))
-    }
-
-    /// Describes a member that has not said that it can read stamps. One that is silent counts, too: when it came back
-    /// with an older version, it would take stamped dead letters for damaged ones.
-    pub(super) fn without_senders(&self) -> Option<String> {
-        if self.meta.read().uses_senders() {
-            return None;
-        }
-        let mut others = self.members.nodes().into_iter().filter(|node| *node != self.identity.node);
-        let old = others.find(|node| !self.liveness.understands(*node, Features::SENDERS))?;
-        Some(format!("node {old} ({})", self.members.name(old)))
     }
 
     /// Answers a node without a cluster that asks to join this one.
@@ -370,7 +353,7 @@ impl Inner {
         if request.version != peers::VERSION {
             return refused(format!("protocol version {} is not supported here", request.version));
         }
-        if Features(request.features) < self.used_features() {
+        if !Level::new(request.features).includes(self.meta.read().level_in_use()) {
             return refused("the cluster is of a newer version: upgrade this node".to_owned());
         }
         if self.recovery.is_ordered() {
@@ -391,25 +374,6 @@ impl Inner {
                 JoinReply { node: node.0, members, shards: self.identity.shards, refused: String::new() }
             }
             Err(error) => refused(error.to_string()),
-        }
-    }
-
-    /// Returns the lowest level at which a node understands what the metadata has.
-    fn used_features(&self) -> Features {
-        let machine = self.meta.read();
-        if machine.feature_level() > 0 {
-            return Features(machine.feature_level());
-        }
-        if machine.uses_senders() {
-            return Features::SENDERS;
-        }
-        if !machine.zones().is_empty() {
-            return Features::ZONES;
-        }
-        match (machine.has_argon2id(), machine.has_look_around()) {
-            (true, _) => Features::ARGON2ID,
-            (false, true) => Features::LOOK_AROUND,
-            (false, false) => Features::MEMBERS,
         }
     }
 

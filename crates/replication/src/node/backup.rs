@@ -16,6 +16,7 @@ use bytes::Bytes;
 use futures_util::future::{join_all, try_join_all};
 use prost::Message as _;
 use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
+use proto::requests::PeerRequest;
 use telemetry::TaskKind;
 use tokio::{
     sync::oneshot,
@@ -27,8 +28,6 @@ pub(super) use self::leader::{Tasks, answer};
 use super::{Inner, Replication, admin::NO_MAJORITY_ADVICE};
 use crate::api::{BoxFuture, Groups};
 
-/// The beginning of the questions of a backup.
-pub(super) const QUESTION: &[u8] = b"\0backup";
 /// The longest pause in each attempt at a cut. Slow disks need the later ones. Unit: milliseconds.
 const PAUSES_MS: [u64; 6] = [250, 250, 500, 1000, 2000, 4000];
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -202,10 +201,11 @@ impl Inner {
         limit: Duration,
     ) -> Result<BackupReply, BackupError> {
         let failed = |why: &str| BackupError(format!("node {}: {why}", self.members.name(node)));
-        let answer = self.asking.ask(node, [QUESTION, &request.encode_to_vec()].concat().into(), limit).await;
+        let id = request.id;
+        let answer = self.asking.request(node, PeerRequest::Backup(request), limit).await;
         match BackupReply::decode(answer.map_err(|error| failed(&error.to_string()))?) {
-            Ok(reply) if reply.id == request.id && reply.error.is_empty() => Ok(reply),
-            Ok(reply) if reply.id == request.id => Err(failed(&reply.error)),
+            Ok(reply) if reply.id == id && reply.error.is_empty() => Ok(reply),
+            Ok(reply) if reply.id == id => Err(failed(&reply.error)),
             _ => Err(failed("its version has no backups; upgrade it")),
         }
     }

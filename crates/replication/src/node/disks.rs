@@ -8,20 +8,18 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::{Capability, Missing};
 use futures_util::future::join_all;
 use prost::Message as _;
 use proto::generated::peer::{self as p, DiskReply, DiskRequest, disk_request::Kind};
+use proto::requests::PeerRequest;
 use queue::{Command, Reply};
 use tokio::time::{Instant, timeout};
 use types::{Blob, GroupId, NodeId, QueueId, Timestamp};
 
 use super::{ClusterError, Inner, Replication, ScrubProgress, ScrubStatus};
-use crate::{
-    blocking, bodies::Summary, clock::millis, features::Features, metrics, queues::repair::COMMAND_ENTRIES_MAX,
-};
+use crate::{blocking, bodies::Summary, clock::millis, metrics, queues::repair::COMMAND_ENTRIES_MAX};
 
-/// The beginning of a question; a `DiskRequest` follows.
-pub(super) const QUESTION: &[u8] = b"disk\0";
 /// How long a node may take to report, or to start a scrub.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a leader may take for each half of a drop: to ask the other replicas once more, and to commit it.
@@ -152,9 +150,7 @@ impl Replication {
         if group.local_node().is_some() {
             return Ok(0);
         }
-        if !inner.meta.read().has_format_4() {
-            return Err(refused("upgrade all nodes, and enable the feature flag data_format_4"));
-        }
+        inner.require(Capability::LostMessages)?;
         // A leader that cannot commit has not announced itself, so only the replicas know it.
         let elected = inner.shards.read().get(&group).and_then(|shard| shard.leader());
         let leader = elected.or_else(|| self.leader(group)).ok_or_else(|| refused("the queue has no leader"))?;
@@ -170,12 +166,9 @@ impl Replication {
     }
 }
 
-/// Answers a question that begins with [`QUESTION`].
-pub(super) async fn answer(inner: Arc<Inner>, question: Bytes) -> Bytes {
-    match DiskRequest::decode(question.slice(QUESTION.len()..)).ok().and_then(|request| request.kind) {
-        Some(kind) => inner.serve_disk(kind).await.encode_to_vec().into(),
-        None => Bytes::new(),
-    }
+/// Answers another node's request about this node's disk.
+pub(super) async fn answer(inner: Arc<Inner>, kind: Kind) -> Bytes {
+    inner.serve_disk(kind).await.encode_to_vec().into()
 }
 
 impl Inner {
@@ -185,14 +178,14 @@ impl Inner {
     }
 
     async fn ask_disk(&self, node: NodeId, kind: Kind, limit: Duration) -> Result<DiskReply, String> {
-        let older = || "it runs an older version".to_owned();
+        let older = || Missing { capability: Capability::DiskReports, member: Some("it".to_owned()) }.to_string();
         let reply = if node == self.identity.node {
             self.serve_disk(kind).await
-        } else if self.liveness.is_up(node) && !self.liveness.understands(node, Features::REPAIR) {
+        } else if self.liveness.is_up(node) && !self.liveness.understands(node, Capability::DiskReports) {
             return Err(older());
         } else {
-            let question = [QUESTION, &DiskRequest { kind: Some(kind) }.encode_to_vec()].concat();
-            let answer = self.asking.ask(node, question.into(), limit).await.map_err(|error| error.to_string())?;
+            let request = PeerRequest::Disk(DiskRequest { kind: Some(kind) });
+            let answer = self.asking.request(node, request, limit).await.map_err(|error| error.to_string())?;
             DiskReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or_else(older)?
         };
         if reply.error.is_empty() { Ok(reply) } else { Err(reply.error) }

@@ -2,8 +2,12 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
+use prost::Message as _;
+use proto::{
+    generated::peer::{LogPositions, LogReply},
+    requests::PeerRequest,
+};
 use types::{GroupId, NodeId, QueueId};
 
 use crate::{
@@ -15,9 +19,6 @@ use crate::{
 
 /// How long another node may take to say how far its log is.
 const LIMIT: Duration = Duration::from_secs(2);
-
-/// What a question for the log of one replica begins with. The id of the group follows.
-pub(super) const QUESTION: &[u8] = b"how far is the log of group ";
 
 /// How far the log of one replica is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -74,16 +75,15 @@ impl Replication {
     /// Returns how far the replicas of a group are, as far as the nodes answer. Waits for them, for at most two seconds.
     pub async fn logs_of(&self, group: GroupId) -> Vec<(NodeId, LogFigures)> {
         let (inner, own) = (&self.0, self.node());
-        let question = Bytes::from([QUESTION, group.0.to_string().as_bytes()].concat());
-        let asked = self.nodes().into_iter().map(|node| {
-            let question = question.clone();
-            async move {
-                if node == own {
-                    return Some((node, inner.log_of(group)?));
-                }
-                let answer = inner.asking.ask(node, question, LIMIT).await.ok()?;
-                Some((node, decode(group, &answer)?))
+        let asked = self.nodes().into_iter().map(|node| async move {
+            if node == own {
+                return Some((node, inner.log_of(group)?));
             }
+            let answer = inner.asking.request(node, PeerRequest::Log(group.0), LIMIT).await.ok()?;
+            let LogPositions { leads, term, last_index, committed, applied, snapshot } =
+                LogReply::decode(answer).ok()?.log?;
+            let latency = Duration::ZERO;
+            Some((node, LogFigures { group, leads, term, last_index, committed, applied, snapshot, latency }))
         });
         futures_util::future::join_all(asked).await.into_iter().flatten().collect()
     }
@@ -95,24 +95,18 @@ impl Inner {
         meta.or_else(|| self.shards.read().get(&group).map(|group| figures(group)))
     }
 
-    /// Answers another node's question.
-    pub(super) fn tell_log(&self, question: &[u8]) -> Bytes {
-        let group = question.strip_prefix(QUESTION).and_then(|id| std::str::from_utf8(id).ok()?.parse().ok());
-        group.and_then(|group| self.log_of(GroupId(group))).map(|log| encode(&log)).unwrap_or_default()
+    /// Answers another node's request.
+    pub(super) fn log_reply(&self, group: GroupId) -> LogReply {
+        let positions = |LogFigures { leads, term, last_index, committed, applied, snapshot, .. }| LogPositions {
+            leads,
+            term,
+            last_index,
+            committed,
+            applied,
+            snapshot,
+        };
+        LogReply { log: self.log_of(group).map(positions) }
     }
-}
-
-fn encode(log: &LogFigures) -> Bytes {
-    let LogFigures { term, last_index, committed, applied, snapshot, .. } = log;
-    Bytes::from(format!("{} {term} {last_index} {committed} {applied} {snapshot}", u8::from(log.leads)))
-}
-
-/// Reads another node's answer; `None` when it has no replica, or is of a version that does not know the question.
-fn decode(group: GroupId, answer: &[u8]) -> Option<LogFigures> {
-    let numbers: Result<Vec<u64>, _> = std::str::from_utf8(answer).ok()?.split(' ').map(str::parse).collect();
-    let [leads, term, last_index, committed, applied, snapshot] = numbers.ok()?[..] else { return None };
-    let latency = Duration::ZERO;
-    Some(LogFigures { group, leads: leads == 1, term, last_index, committed, applied, snapshot, latency })
 }
 
 fn figures<M: Machine>(group: &Group<M>) -> LogFigures {
@@ -127,29 +121,5 @@ fn figures<M: Machine>(group: &Group<M>) -> LogFigures {
         applied: now.last_applied.as_ref().map_or(0, |id| id.index),
         snapshot: now.snapshot.as_ref().map_or(0, |id| id.index),
         latency: group.latency.read(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn answers_are_read_as_they_were_written() {
-        let group = GroupId(7);
-        let log = LogFigures {
-            group,
-            leads: true,
-            term: 3,
-            last_index: 9,
-            committed: 8,
-            applied: 7,
-            snapshot: 5,
-            ..Default::default()
-        };
-        assert_eq!(decode(group, &encode(&log)), Some(log));
-        for other in [&b""[..], b"null", b"1 2 3", b"1 2 3 4 5 x", b"\xff"] {
-            assert_eq!(decode(group, other), None);
-        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, io, sync::Arc};
 
+use capabilities::Capability;
 use metadata::{ClusterCommand, GROUPS_MAX, MoveCommand, Replicas};
 use tokio::sync::oneshot;
 use types::{GroupId, NodeId, QueueId};
@@ -113,12 +114,7 @@ impl Inner {
     }
 
     async fn prepare_growth(&self) -> Result<(), ClusterError> {
-        if !self.meta.read().has_stream_format() {
-            return Err(ClusterError::Refused(match self.without_stream_format() {
-                Some(old) => format!("{old} is down or runs an older version: start or upgrade it first"),
-                None => "this needs data format 3: enable the feature flag data_format_3 first".to_owned(),
-            }));
-        }
+        self.require(Capability::QueueMoves)?;
         self.record().await
     }
 }

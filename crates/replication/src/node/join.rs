@@ -10,7 +10,7 @@ use super::peer_service::PeerService;
 use crate::{
     clock::Clock,
     cluster::founding::{Founding, FoundingError, Identity},
-    config::{Config, Hints},
+    config::{Config, Hints, Hold},
     peers::{self, Node, Service},
     queues::chores::first_session_serial,
 };
@@ -56,6 +56,7 @@ pub enum StartError {
 pub struct Joined {
     pub(super) config: Config,
     pub(super) zone: ShortStr,
+    pub(super) hold: Hold,
     pub(super) identity: Identity,
     pub(super) boot: u64,
     pub(super) store: Arc<dyn LogStore>,
@@ -97,6 +98,7 @@ impl Joined {
     ///
     /// # Errors
     /// As [`Joined::join`].
+    #[deprecated(note = "use `join_hinted`")]
     pub async fn join_knowing(
         founded: &str,
         config: Config,
@@ -146,7 +148,7 @@ impl Joined {
         });
         let identity = peer_service.founding.complete(&store, missing).await?;
         let boot = next_boot(&store, &config.environment.clock).map_err(FoundingError::from)?;
-        Ok(Joined { config, zone: hints.zone, identity, boot, store, peer_service, shutdown })
+        Ok(Joined { config, zone: hints.zone, hold: hints.hold, identity, boot, store, peer_service, shutdown })
     }
 
     /// Returns this node's place in its cluster.

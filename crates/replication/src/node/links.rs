@@ -7,7 +7,7 @@ use types::{Blob, GroupId, NodeId, QueueId};
 
 use super::Inner;
 use crate::{
-    features::Features,
+    peers::announcement::Announcement,
     peers::{Down, LinkEvents, LinkKind, PeerAddress, wire},
     raft::batcher::{Route, Submission},
 };
@@ -71,8 +71,8 @@ impl Inner {
 
     /// Handles that the forward link to a peer is up: tells the peer what this node leads, sends again what the peer
     /// has not answered, and what its sessions may have missed.
-    fn link_up(&self, peer: NodeId, boot: u64, features: Features) {
-        let was_refused = self.liveness.up(peer, boot, features);
+    fn link_up(&self, peer: NodeId, boot: u64, announced: Announcement) {
+        let was_refused = self.liveness.up(peer, boot, announced);
         let restarted = self.peer_boots.lock().insert(peer, boot).is_some_and(|known| known != boot);
         if restarted {
             self.memory_is_new(peer, boot);
@@ -105,11 +105,11 @@ impl Inner {
 }
 
 impl LinkEvents for Inner {
-    fn up(&self, peer: NodeId, kind: LinkKind, boot: u64, features: Features) {
+    fn up(&self, peer: NodeId, kind: LinkKind, boot: u64, announced: Announcement) {
         match kind {
             LinkKind::Forward => {
                 tracing::info!(peer = self.members.name(peer), "peer is up");
-                self.link_up(peer, boot, features);
+                self.link_up(peer, boot, announced);
                 self.alarms.peers_changed();
             }
             LinkKind::Control => {

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use capabilities::Capability;
 use parking_lot::Mutex;
 use proto::generated::peer as p;
 use queue::{Command, Reply};
@@ -20,7 +21,6 @@ use types::{Blob, GroupId, NodeId, QueueId, SessionId};
 use super::Inner;
 use crate::{
     api::{Answer, ChunkReplies},
-    features::Features,
     peers::wire,
 };
 
@@ -71,7 +71,7 @@ impl Inner {
             self.tell(request, &depths);
             return Ok(());
         }
-        if !self.liveness.understands(leader, Features::LOOKS) {
+        if !self.liveness.understands(leader, Capability::DepthsFromMemory) {
             return Err(request);
         }
         let number = self.looks.next.fetch_add(1, Ordering::Relaxed);

@@ -16,7 +16,8 @@ use crate::{
     api::{AskError, BoxFuture},
     blocking,
     cluster::founding::Founding,
-    features::Features,
+    peers::announcement::Announcement,
+    peers::ask::Question,
     peers::{Local, Node, PortBox, history::History},
     queues::repair::supply,
 };
@@ -82,7 +83,7 @@ impl Node for PeerService {
         }
     }
 
-    fn ask(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, AskError>> {
+    fn ask(&self, from: NodeId, question: Question) -> BoxFuture<Result<Bytes, AskError>> {
         match self.inner.get() {
             Some(inner) => Arc::clone(&inner.asking).answering(from, question),
             None => Box::pin(async { Err(AskError::Refused("it is starting".to_owned())) }),
@@ -110,9 +111,9 @@ impl Node for PeerService {
         })
     }
 
-    fn seen(&self, peer: NodeId, boot: u64, features: Features) {
+    fn seen(&self, peer: NodeId, boot: u64, announced: Announcement) {
         if let Some(inner) = self.inner.get() {
-            inner.liveness.seen(peer, boot, features);
+            inner.liveness.seen(peer, boot, announced);
         }
     }
 

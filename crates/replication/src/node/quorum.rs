@@ -7,7 +7,11 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
+use prost::Message as _;
+use proto::{
+    generated::peer::{CaughtUpReply, CaughtUpVoters},
+    requests::{Nothing, PeerRequest},
+};
 use types::{GroupId, NodeId};
 
 use super::{Inner, Replication};
@@ -15,10 +19,6 @@ use crate::{machine::Machine, raft::group::Group};
 
 /// How long a leader may take to say how far its voters are.
 const LIMIT: Duration = Duration::from_secs(2);
-/// The question to a leader. Versions that do not know it answer nothing.
-pub(super) const QUESTION: &[u8] = b"which voters have caught up";
-/// The first line of an answer. Each other line is the id of a group and those of its voters that have caught up.
-const HEAD: &str = "caught up";
 
 /// A group that would have no majority without this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,15 +114,23 @@ impl Inner {
         if leader == self.identity.node {
             return Told::CaughtUp(self.caught_up());
         }
-        match self.asking.ask(leader, Bytes::from_static(QUESTION), LIMIT).await {
-            Ok(answer) => decode(&answer).map_or(Told::Unknown, Told::CaughtUp),
-            Err(_) => Told::Nothing,
-        }
+        let Ok(answer) = self.asking.request(leader, PeerRequest::CaughtUp(Nothing {}), LIMIT).await else {
+            return Told::Nothing;
+        };
+        let Some(reply) = CaughtUpReply::decode(answer).ok().filter(|reply| reply.is_known) else {
+            return Told::Unknown;
+        };
+        let voters = |CaughtUpVoters { group, nodes }| (GroupId(group), nodes.into_iter().map(NodeId).collect());
+        Told::CaughtUp(reply.groups.into_iter().map(voters).collect())
     }
 
-    /// Answers the question.
-    pub(super) fn tell_caught_up(&self) -> Bytes {
-        encode(&self.caught_up())
+    /// Answers another node's request.
+    pub(super) fn caught_up_reply(&self) -> CaughtUpReply {
+        let voters = |(group, nodes): (GroupId, BTreeSet<NodeId>)| CaughtUpVoters {
+            group: group.0,
+            nodes: nodes.into_iter().map(|node| node.0).collect(),
+        };
+        CaughtUpReply { is_known: true, groups: self.caught_up().into_iter().map(voters).collect() }
     }
 
     /// Returns the voters that have caught up, for each group that this node leads.
@@ -141,26 +149,6 @@ impl Inner {
 
 fn standing<M: Machine>(group: &Group<M>) -> Standing {
     Standing { group: group.id, voters: group.voters_by_config(), leader: group.leader() }
-}
-
-fn encode(caught_up: &CaughtUp) -> Bytes {
-    let line = |(group, voters): (&GroupId, &BTreeSet<NodeId>)| {
-        let ids = std::iter::once(group.0.to_string()).chain(voters.iter().map(|node| node.0.to_string()));
-        ids.collect::<Vec<_>>().join(" ")
-    };
-    let lines = std::iter::once(HEAD.to_owned()).chain(caught_up.iter().map(line));
-    Bytes::from(lines.collect::<Vec<_>>().join("\n"))
-}
-
-/// Reads an answer; `None` when it answers another question.
-fn decode(answer: &[u8]) -> Option<CaughtUp> {
-    let mut lines = std::str::from_utf8(answer).ok()?.lines();
-    let line = |line: &str| {
-        let (group, voters) = line.split_once(' ').unwrap_or((line, ""));
-        let voters: Result<BTreeSet<NodeId>, _> = voters.split_whitespace().map(|id| id.parse().map(NodeId)).collect();
-        Some((GroupId(group.parse().ok()?), voters.ok()?))
-    };
-    if lines.next() == Some(HEAD) { lines.map(line).collect() } else { None }
 }
 
 #[cfg(test)]
@@ -211,15 +199,5 @@ mod tests {
         assert!(told.has(GroupId(4), NodeId(2)));
         assert!(!told.has(GroupId(4), NodeId(3)) && !told.has(GroupId(5), NodeId(2)));
         assert!(Told::Unknown.has(GroupId(4), NodeId(3)) && !Told::Nothing.has(GroupId(4), NodeId(3)));
-    }
-
-    #[test]
-    fn answers_are_read_as_they_were_written() {
-        let caught_up = BTreeMap::from([(GroupId(0), nodes(&[1, 2, 3])), (GroupId(7), nodes(&[]))]);
-        assert_eq!(decode(&encode(&caught_up)), Some(caught_up));
-        assert_eq!(decode(&encode(&BTreeMap::new())), Some(BTreeMap::new()));
-        for other in [&b""[..], b"null", b"caught up\nx", b"caught up\n1 x", b"\xff"] {
-            assert_eq!(decode(other), None);
-        }
     }
 }

@@ -18,6 +18,7 @@ use std::{
     time::Duration,
 };
 
+use capabilities::Capability;
 use futures_util::future::join_all;
 use metadata::{ClusterCommand, Command, GroupRestart, MemberState, Recovery, Reply, Restart, term_of_round};
 use proto::generated::peer::RecoveryRequest;
@@ -25,7 +26,7 @@ use tokio::{sync::Mutex, time::sleep};
 use types::{GroupId, NodeId};
 
 pub use self::plan::{GroupRecovery, RecoveryPlan};
-pub(super) use self::survivor::{QUESTION, answer};
+pub(super) use self::survivor::answer;
 use super::{ClusterError, Inner, Replication};
 use crate::{
     api::BoxFuture,
@@ -161,7 +162,7 @@ impl Inner {
         }
 
         // The answer also shows that this node has the current placements.
-        self.meta.propose(&Command::adopt_format_4()).await?;
+        self.meta.propose(&Command::adopt(Capability::ForcedRecovery.format())).await?;
         if let Some(record) = self.members.record_command() {
             self.meta.propose(&Command::Cluster(record)).await?;
         }

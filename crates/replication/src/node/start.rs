@@ -176,7 +176,7 @@ impl Inner {
     fn new(joined: &Joined, sessions: Arc<dyn Sessions>, observer: Arc<dyn MetadataObserver>) -> Self {
         let identity = joined.identity.clone();
         let node = identity.node;
-        let local = Local { cluster_id: identity.cluster_id.clone(), node, boot: joined.boot };
+        let local = Local { cluster_id: identity.cluster_id.clone(), node, boot: joined.boot, hold: joined.hold };
         let addresses = identity.members.iter().filter(|(member, _)| **member != node);
         let addresses = addresses.map(|(node, member)| PeerAddress {
             node: *node,
@@ -232,8 +232,7 @@ impl Inner {
             recovery: super::recovery::State::default(),
             streams: super::streams::Streams::default(),
             scrubber: super::scrub::Scrubber::default(),
-            has_format_4: AtomicBool::new(false),
-
+            marked_format: Mutex::default(),
             caches: Arc::default(),
             rounds: Rounds::begin(),
             paced: Mutex::default(),
@@ -398,7 +397,7 @@ impl Inner {
             Arc::clone(&context.store),
             Arc::clone(&cache),
         )
-        .following_format(Arc::clone(&self.meta.has_format_4));
+        .following_format(Arc::clone(&self.meta.has_latest_group_format));
         let blobs = Arc::clone(machine.body_store());
         let effects = self.effects(id, Arc::clone(&queue), blobs, Arc::clone(&cache));
         let kind = || TaskKind::Critical(context.shutdown.clone());

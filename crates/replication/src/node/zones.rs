@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use capabilities::Capability;
 use metadata::ClusterCommand;
 use types::{NodeId, ShortStr};
 
 use super::{Inner, Replication};
-use crate::features::Features;
 
 impl Replication {
     /// Returns the zones of the members that have one, as far as this node has applied the metadata.
@@ -30,7 +30,7 @@ impl Inner {
 
     /// Writes down the zone of a member. Until all members understand that, nothing happens; the member tells it again.
     pub(super) async fn set_zone(&self, node: NodeId, zone: ShortStr) {
-        if !self.all_understand(Features::ZONES) || self.record().await.is_err() {
+        if !self.all_understand(Capability::Zones) || self.record().await.is_err() {
             return;
         }
         let name = self.members.name(node);
@@ -39,9 +39,9 @@ impl Inner {
         }
     }
 
-    /// Returns whether all members have reported at least this feature level. Those that have been silent for so long
+    /// Returns whether all members have reported a level with this capability. Those that have been silent for so long
     /// that another disk may take their place are not waited for.
-    fn all_understand(&self, what: Features) -> bool {
+    fn all_understand(&self, what: Capability) -> bool {
         let others = self.members.nodes().into_iter().filter(|node| *node != self.identity.node);
         let patience = self.config.timers.replace_after;
         let mut others = others.filter(|node| self.liveness.silent_for(*node) < patience);

@@ -8,19 +8,34 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::Capability;
 use parking_lot::Mutex;
-use proto::generated::peer::{AskRequest, BodiesReply, BodiesRequest, Hello};
+use proto::{
+    generated::peer::{self as p, AskRequest, BodiesReply, BodiesRequest},
+    requests::{PeerRequest, released},
+};
 use tokio::sync::Semaphore;
 use tonic::{Code, Request, transport::Channel};
 use types::{GroupId, NodeId};
 
 use crate::{
-    api::{ASK_BYTES_MAX, AskError, BoxFuture, PeerAnswer},
+    api::{ASK_BYTES_MAX, AskError, BoxFuture},
     peers::{Peers, ask_client, ask_endpoint, hello, liveness::Liveness},
 };
 
 /// Most questions of other nodes that are answered at the same time: answers are large.
 const ANSWERING_MAX: usize = 16;
+
+/// A request on its way.
+#[derive(Debug)]
+pub(crate) enum Question {
+    Typed(PeerRequest),
+    /// In the encodings of earlier releases, in which it is answered too.
+    Released(Bytes),
+}
+
+/// Answers the questions to this node.
+pub(crate) type Dispatch = Box<dyn Fn(NodeId, Question) -> BoxFuture<Bytes> + Send + Sync>;
 
 /// Asks other nodes, and answers their questions.
 pub(crate) struct Asking {
@@ -28,25 +43,44 @@ pub(crate) struct Asking {
     liveness: Arc<Liveness>,
     /// Connections to other nodes with the addresses that they go to, opened when they are first needed.
     channels: Mutex<BTreeMap<NodeId, (String, Channel)>>,
-    answers: OnceLock<Arc<dyn PeerAnswer>>,
+    dispatch: OnceLock<Dispatch>,
     answering: Semaphore,
+}
+
+impl Question {
+    pub(crate) fn is_too_large(&self) -> bool {
+        let bytes = match self {
+            Question::Typed(request) => request.encoded_len(),
+            Question::Released(question) => question.len(),
+        };
+        bytes > ASK_BYTES_MAX
+    }
 }
 
 impl Asking {
     pub(crate) fn new(peers: Arc<Peers>, liveness: Arc<Liveness>) -> Self {
-        let (channels, answers) = (Mutex::default(), OnceLock::new());
-        Asking { peers, liveness, channels, answers, answering: Semaphore::new(ANSWERING_MAX) }
+        let (channels, dispatch) = (Mutex::default(), OnceLock::new());
+        Asking { peers, liveness, channels, dispatch, answering: Semaphore::new(ANSWERING_MAX) }
     }
 
-    /// Sets who answers the questions to this node. A second call changes nothing.
-    pub(crate) fn answer_with(&self, answers: Arc<dyn PeerAnswer>) {
-        drop(self.answers.set(answers));
+    /// Sets what answers the questions to this node. A second call changes nothing.
+    pub(crate) fn dispatch_with(&self, dispatch: Dispatch) {
+        drop(self.dispatch.set(dispatch));
+    }
+
+    /// See [`PeerAsk::request`](crate::PeerAsk::request).
+    pub(crate) async fn request(&self, node: NodeId, request: PeerRequest, limit: Duration) -> Result<Bytes, AskError> {
+        if node == self.peers.local().node || self.liveness.understands(node, Capability::TypedRequests) {
+            return self.ask(node, Question::Typed(request), limit).await;
+        }
+        let answer = self.ask(node, Question::Released(released::encode(&request)), limit).await?;
+        Ok(released::decode_answer(&request, answer))
     }
 
     /// Asks a node, this one included, and waits for the answer for at most `limit`.
-    pub(crate) async fn ask(&self, node: NodeId, question: Bytes, limit: Duration) -> Result<Bytes, AskError> {
+    pub(crate) async fn ask(&self, node: NodeId, question: Question, limit: Duration) -> Result<Bytes, AskError> {
         let asking = async {
-            if question.len() > ASK_BYTES_MAX {
+            if question.is_too_large() {
                 Err(AskError::TooLarge)
             } else if node == self.peers.local().node {
                 self.answer(node, question).await
@@ -57,10 +91,14 @@ impl Asking {
         tokio::time::timeout(limit, asking).await.unwrap_or(Err(AskError::Timeout))
     }
 
-    async fn ask_peer(&self, node: NodeId, question: Bytes, limit: Duration) -> Result<Bytes, AskError> {
+    async fn ask_peer(&self, node: NodeId, question: Question, limit: Duration) -> Result<Bytes, AskError> {
         let channel = self.channel(node)?;
-        let hello: Hello = hello(self.peers.local(), node);
-        let mut request = Request::new(AskRequest { hello: Some(hello), question });
+        let mut message = AskRequest { hello: Some(hello(self.peers.local(), node)), ..AskRequest::default() };
+        match question {
+            Question::Typed(request) => message.request = Some(p::Request { kind: Some(request) }),
+            Question::Released(question) => message.question = question,
+        }
+        let mut request = Request::new(message);
         request.set_timeout(limit);
         match ask_client(channel).ask(request).await {
             Ok(reply) => Ok(reply.into_inner().answer),
@@ -105,16 +143,16 @@ impl Asking {
     }
 
     /// Answers a question of another node.
-    pub(crate) async fn answer(&self, from: NodeId, question: Bytes) -> Result<Bytes, AskError> {
+    pub(crate) async fn answer(&self, from: NodeId, question: Question) -> Result<Bytes, AskError> {
         let refused = |why: &str| AskError::Refused(why.to_owned());
-        let answers = self.answers.get().ok_or_else(|| refused("it is starting"))?;
+        let dispatch = self.dispatch.get().ok_or_else(|| refused("it is starting"))?;
         let _permit = self.answering.acquire().await.map_err(|_| refused("it is stopping"))?;
-        let answer = answers.answer(from, question).await;
+        let answer = dispatch(from, question).await;
         if answer.len() > ASK_BYTES_MAX { Err(AskError::TooLarge) } else { Ok(answer) }
     }
 
     /// Answers as [`Asking::answer`] does, in a future that borrows nothing.
-    pub(crate) fn answering(self: Arc<Self>, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, AskError>> {
+    pub(crate) fn answering(self: Arc<Self>, from: NodeId, question: Question) -> BoxFuture<Result<Bytes, AskError>> {
         Box::pin(async move { self.answer(from, question).await })
     }
 }

@@ -14,7 +14,7 @@ use tonic::{
 use types::NodeId;
 
 use crate::peers::{Local, MESSAGE_BYTES_MAX, VERSION, history::History, outbox::Outbox, server::STARTING, wire};
-use crate::{environment::Network, features::Features};
+use crate::{environment::Network, peers::announcement::Announcement};
 
 /// How long one attempt to connect may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -66,7 +66,7 @@ impl fmt::Display for Down {
 
 /// Hears what happens on links. Calls must not block.
 pub(crate) trait LinkEvents: Send + Sync + 'static {
-    fn up(&self, peer: NodeId, kind: LinkKind, boot: u64, features: Features);
+    fn up(&self, peer: NodeId, kind: LinkKind, boot: u64, announced: Announcement);
     fn down(&self, peer: NodeId, kind: LinkKind, why: Down);
     fn message(&self, peer: NodeId, message: Message);
 }
@@ -105,10 +105,10 @@ impl Link {
         let mut backoff = BACKOFF_MIN;
         loop {
             let why = match self.connect().await {
-                Ok((replies, (boot, features))) => {
+                Ok((replies, (boot, announced))) => {
                     backoff = BACKOFF_MIN;
                     self.outbox.open();
-                    self.events.up(self.peer, self.kind, boot, features);
+                    self.events.up(self.peer, self.kind, boot, announced);
                     if let Some(error) = self.receive(replies).await {
                         tracing::warn!(peer = self.name, error, "the connection to a peer failed, reconnecting");
                     }
@@ -123,7 +123,7 @@ impl Link {
         }
     }
 
-    async fn connect(&self) -> Result<(Streaming<Batch>, (u64, Features)), Down> {
+    async fn connect(&self) -> Result<(Streaming<Batch>, (u64, Announcement)), Down> {
         let endpoint = endpoint(&self.address).map_err(|_| Down::Unreachable)?;
         let channel = self.network.connect(endpoint).await.map_err(|error| why(&error))?;
         let mut client = client(channel);
@@ -154,7 +154,7 @@ impl Link {
         if self.history.is_reverted() {
             return Err(Down::Unreachable);
         }
-        Ok((replies, (hello.boot, Features(hello.features))))
+        Ok((replies, (hello.boot, Announcement::of(&hello))))
     }
 
     /// Receives until the stream ends. Returns the error, if there was one; when the connection was merely lost, returns
@@ -173,16 +173,8 @@ impl Link {
 
 /// Returns the message with which this node introduces itself to a peer.
 pub(crate) fn hello(local: &Local, to: NodeId) -> Hello {
-    let Local { cluster_id, node, boot } = local.clone();
-    Hello {
-        cluster_id,
-        node: node.0,
-        boot,
-        version: VERSION,
-        to: to.0,
-        features: Features::OWN.0,
-        remembered: Vec::new(),
-    }
+    let Local { cluster_id, node, boot, hold } = local.clone();
+    Hello { cluster_id, node: node.0, boot, version: VERSION, to: to.0, ..Announcement::own(hold).hello() }
 }
 
 fn hello_of(batch: Batch) -> Option<Hello> {

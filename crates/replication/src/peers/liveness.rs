@@ -6,22 +6,23 @@ use std::{
     time::Duration,
 };
 
+use capabilities::{Capability, Level};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 use types::NodeId;
 
-use crate::{features::Features, peers::Down};
+use crate::{peers::Down, peers::announcement::Announcement};
 
 /// A running peer dials this node at least twice within this time once this node listens.
 const DIALS_IN_WITHIN: Duration = Duration::from_secs(1);
 
 /// What this node knows of one peer.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Peer {
     /// The latest incarnation that was heard of; zero when there was none.
     boot: u64,
-    /// The feature level of that incarnation, once it has reported it.
-    features: Option<Features>,
+    /// What that incarnation has announced, once it has.
+    announced: Option<Announcement>,
     /// Whether this node's forward link to it is up.
     up: bool,
     down_since: Instant,
@@ -70,21 +71,21 @@ impl Default for Liveness {
 
 impl Liveness {
     /// Notes that the forward link to a node is up. Returns whether the node's address had refused connections before.
-    pub(crate) fn up(&self, node: NodeId, boot: u64, features: Features) -> bool {
+    pub(crate) fn up(&self, node: NodeId, boot: u64, announced: Announcement) -> bool {
         let mut peers = self.peers.lock();
         let peer = peers.entry(node).or_insert_with(Peer::new);
         peer.up = true;
         let was_refused = std::mem::take(&mut peer.refused);
-        peer.heard(boot, features);
+        peer.heard(boot, announced);
         drop(peers);
         self.changed.notify_waiters();
         was_refused
     }
 
-    pub(crate) fn seen(&self, node: NodeId, boot: u64, features: Features) {
+    pub(crate) fn seen(&self, node: NodeId, boot: u64, announced: Announcement) {
         let mut peers = self.peers.lock();
         let peer = peers.entry(node).or_insert_with(Peer::new);
-        peer.heard(boot, features);
+        peer.heard(boot, announced);
         peer.heard_at = Instant::now();
         drop(peers);
         self.changed.notify_waiters();
@@ -145,10 +146,10 @@ impl Liveness {
     /// never heard of, and for one that has been silent for longer than `patience`: it may be gone for good, and must
     /// not prevent its own removal from the cluster. After a founding, a node counts as older until it has reported its level,
     /// or `patience` is over.
-    pub(crate) fn is_older(&self, node: NodeId, than: Features, patience: Duration) -> bool {
+    pub(crate) fn is_older(&self, node: NodeId, than: Level, patience: Duration) -> bool {
         let peers = self.peers.lock();
-        match peers.get(&node).and_then(|peer| Some((peer, peer.features?))) {
-            Some((peer, features)) => features < than && (peer.up || peer.heard_at.elapsed() < patience),
+        match peers.get(&node).and_then(|peer| Some((peer, peer.announced.as_ref()?.level))) {
+            Some((peer, level)) => !level.includes(than) && (peer.up || peer.heard_at.elapsed() < patience),
             None => self.is_awaited(patience),
         }
     }
@@ -160,16 +161,25 @@ impl Liveness {
 
     /// Returns whether a node is a founder of this new cluster that has yet to report its feature level, for at most `timeout`.
     pub(crate) fn awaits_level(&self, node: NodeId, timeout: Duration) -> bool {
-        self.is_awaited(timeout) && !self.understands(node, Features::default())
+        self.is_awaited(timeout) && self.announced(node).is_none()
     }
 
     fn is_awaited(&self, timeout: Duration) -> bool {
         self.is_founding.load(Ordering::Relaxed) && self.since.elapsed() < timeout
     }
 
-    /// Returns whether a node has reported at least this feature level.
-    pub(crate) fn understands(&self, node: NodeId, what: Features) -> bool {
-        self.peers.lock().get(&node).is_some_and(|peer| peer.features.is_some_and(|features| features >= what))
+    /// Returns whether a node has announced a level with this capability.
+    pub(crate) fn understands(&self, node: NodeId, what: Capability) -> bool {
+        self.peers
+            .lock()
+            .get(&node)
+            .and_then(|peer| peer.announced.as_ref())
+            .is_some_and(|announced| announced.level.has(what))
+    }
+
+    /// Returns what the latest incarnation of a node has announced; `None` if this node has not heard from it.
+    pub(crate) fn announced(&self, node: NodeId) -> Option<Announcement> {
+        self.peers.lock().get(&node)?.announced.clone()
     }
 
     pub(crate) fn is_up(&self, node: NodeId) -> bool {
@@ -200,7 +210,7 @@ impl Peer {
         let now = Instant::now();
         Peer {
             boot: 0,
-            features: None,
+            announced: None,
             up: false,
             down_since: now,
             refused: false,
@@ -210,12 +220,14 @@ impl Peer {
         }
     }
 
-    fn heard(&mut self, boot: u64, features: Features) {
+    fn heard(&mut self, boot: u64, announced: Announcement) {
         if boot > self.boot {
             self.streams = 0;
         }
         if boot >= self.boot {
-            (self.boot, self.features, self.gone) = (boot, Some(features), None);
+            self.boot = boot;
+            self.announced = Some(announced);
+            self.gone = None;
         }
     }
 

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::{
     raft::{
-        AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse,
-        VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+        VoteResponse,
     },
     type_config::alias::SnapshotOf,
 };
@@ -34,9 +34,10 @@ use crate::peers::{
 };
 use crate::{
     BoxFuture,
-    api::{ASK_BYTES_MAX, AskError},
+    api::AskError,
     environment::{Listening, PeerCertificate},
-    features::Features,
+    peers::announcement::Announcement,
+    peers::ask::Question,
     raft_types::{C, SnapshotData, Vote},
 };
 
@@ -48,9 +49,9 @@ pub(crate) trait Port: Send + Sync + 'static {
     fn stream_append(
         self: Arc<Self>,
         requests: ReceiverStream<AppendEntriesRequest<C>>,
-    ) -> Pin<Box<dyn Stream<Item = Option<StreamAppendResult<C>>> + Send>>;
-    fn heartbeat(self: Arc<Self>, request: AppendEntriesRequest<C>) -> BoxFuture<Option<StreamAppendResult<C>>>;
-    fn vote(self: Arc<Self>, request: VoteRequest<C>, pre_vote: bool) -> BoxFuture<Option<VoteResponse<C>>>;
+    ) -> Pin<Box<dyn Stream<Item = Option<AppendResult<C>>> + Send>>;
+    fn heartbeat(self: Arc<Self>, request: AppendEntriesRequest<C>) -> BoxFuture<Option<AppendResult<C>>>;
+    fn vote(self: Arc<Self>, request: VoteRequest<C>, kind: VoteKind) -> BoxFuture<Option<VoteResponse<C>>>;
     fn transfer(&self, request: TransferLeaderRequest<C>) -> BoxFuture<Option<TransferLeaderResponse<C>>>;
     /// Returns whether the replica has applied this entry, and so has the bodies that are still needed up to it.
     fn has_applied(&self, index: u64) -> bool;
@@ -61,6 +62,15 @@ pub(crate) trait Port: Send + Sync + 'static {
     fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()>;
     /// Has the blobs of an installed snapshot checked. `unsent` are those that the sender named, and then left out.
     fn check_blobs(&self, unsent: Vec<u64>);
+}
+
+/// What a candidate asks for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VoteKind {
+    /// It only asks whether it would get the vote.
+    pub(crate) is_pre_vote: bool,
+    /// It succeeds a leader that has resigned or whose process has ended, so that leader's lease does not count.
+    pub(crate) is_transfer: bool,
 }
 
 /// A group's port.
@@ -78,13 +88,13 @@ pub(crate) trait Node: Send + Sync + 'static {
     fn counts(&self, from: NodeId, counts: p::Counts);
     /// Notes what a peer reports of its clock, disk, replicas and clients.
     fn health(&self, from: NodeId, health: p::Health);
-    fn ask(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, AskError>>;
+    fn ask(&self, from: NodeId, question: Question) -> BoxFuture<Result<Bytes, AskError>>;
     /// Reads message bodies for a peer that lacks them; `None` when this node has no replica of the group.
     fn bodies(&self, group: GroupId, indexes: Vec<u64>) -> BoxFuture<Option<p::BodiesReply>>;
     /// Says whether the cluster can do without the store of a member.
     fn replaceable(&self, request: p::ReplaceableRequest) -> BoxFuture<p::ReplaceableReply>;
     /// Notes that this incarnation of a peer has dialled this node.
-    fn seen(&self, peer: NodeId, boot: u64, features: Features);
+    fn seen(&self, peer: NodeId, boot: u64, announced: Announcement);
     /// Notes that this incarnation of a peer has opened a stream to this node, or that such a stream has ended.
     fn stream(&self, peer: NodeId, boot: u64, is_open: bool);
     fn found(&self, request: p::FoundRequest) -> p::FoundReply;
@@ -166,7 +176,7 @@ impl Service {
         if history.is_reverted() {
             return Err(Status::unavailable("this node runs on an old copy of its data"));
         }
-        self.node.seen(peer, hello.boot, Features(hello.features));
+        self.node.seen(peer, hello.boot, Announcement::of(hello));
         Ok(peer)
     }
 
@@ -261,9 +271,15 @@ impl Peer for Service {
 
     async fn ask(&self, request: Request<p::AskRequest>) -> Result<Response<p::AskReply>, Status> {
         let (local, certificate) = (self.local()?, certificate(&request));
-        let p::AskRequest { hello, question } = request.into_inner();
+        let p::AskRequest { hello, question, request } = request.into_inner();
         let peer = self.check(&local, &hello.unwrap_or_default(), &certificate)?;
-        if question.len() > ASK_BYTES_MAX {
+        let question = match request.map(|request| request.kind) {
+            Some(Some(request)) => Question::Typed(request),
+            // It is one of a later version.
+            Some(None) => return Ok(Response::new(p::AskReply::default())),
+            None => Question::Released(question),
+        };
+        if question.is_too_large() {
             return Err(Status::out_of_range(AskError::TooLarge.to_string()));
         }
         match self.node.ask(peer, question).await {
@@ -367,9 +383,8 @@ impl Incoming {
             self.outbox.push(wire::message(Kind::VoteReply(failed)));
             return;
         };
-        let mut request = VoteRequest::new(candidate, vote.last.map(wire::log_id_from));
-        request.leadership_transfer = vote.leadership_transfer;
-        let answer = port.vote(request, vote.pre_vote);
+        let request = VoteRequest::new(candidate, vote.last.map(wire::log_id_from));
+        let answer = port.vote(request, VoteKind { is_pre_vote: vote.pre_vote, is_transfer: vote.leadership_transfer });
         let outbox = Arc::clone(&self.outbox);
         telemetry::task::spawn(TaskKind::Background, "vote", async move {
             let reply = match answer.await {
@@ -418,7 +433,7 @@ impl Incoming {
 }
 
 async fn answer_appends(
-    mut answers: Pin<Box<dyn Stream<Item = Option<StreamAppendResult<C>>> + Send>>,
+    mut answers: Pin<Box<dyn Stream<Item = Option<AppendResult<C>>> + Send>>,
     outbox: &Outbox,
     group: u32,
     stream: u64,
@@ -430,7 +445,7 @@ async fn answer_appends(
     }
 }
 
-fn answer_to_wire(group: u32, stream: u64, seq: u64, answer: Option<StreamAppendResult<C>>) -> Message {
+fn answer_to_wire(group: u32, stream: u64, seq: u64, answer: Option<AppendResult<C>>) -> Message {
     use p::append_reply::Result as R;
     let mut reply = p::AppendReply { group, stream, seq, ..p::AppendReply::default() };
     match answer {
@@ -438,8 +453,8 @@ fn answer_to_wire(group: u32, stream: u64, seq: u64, answer: Option<StreamAppend
             reply.set_result(R::Partial);
             reply.log_id = matched.as_ref().map(wire::log_id);
         }
-        Some(Err(StreamAppendError::Conflict(_))) => reply.set_result(R::Conflict),
-        Some(Err(StreamAppendError::HigherVote(vote))) => {
+        Some(Err(AppendError::Conflict { .. })) => reply.set_result(R::Conflict),
+        Some(Err(AppendError::HigherVote(vote))) => {
             reply.set_result(R::HigherVote);
             reply.vote = Some(wire::vote(&vote));
         }

@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use capabilities::Capability;
 use futures_util::future::join_all;
 use metadata::{ClusterCommand, MoveCommand};
 use queue::{Chunk, Command, Producer};
@@ -34,8 +35,8 @@ impl Chores for Supervisor<ShardMachine, Reconcile> {
     async fn lead(&mut self) {
         // First what others wait for: a change of the voters may take seconds.
         let Proposals { of_group, of_sessions } = self.nodes_over();
-        let has_format_4 = self.meta.read().has_format_4();
-        let lost = || has_format_4.then_some(Command::NodeLoss).into_iter();
+        let marks_loss = self.meta.read().has(Capability::NodeLoss);
+        let lost = || marks_loss.then_some(Command::NodeLoss).into_iter();
         for commands in of_group.chunks(COMMANDS_MAX) {
             self.group.batcher.push(system_chunk(lost().chain(commands.iter().cloned()).collect()));
         }
@@ -69,7 +70,7 @@ impl Chores for Supervisor<ShardMachine, Reconcile> {
 impl Supervisor<ShardMachine, Reconcile> {
     /// Asks the metadata to move queues. What fails is found again by a later comparison.
     fn resize(&self, queues: Vec<(types::QueueId, metadata::Replicas)>) {
-        if queues.is_empty() || !self.meta.read().has_stream_format() {
+        if queues.is_empty() || !self.meta.read().has(Capability::ReplicaCounts) {
             return;
         }
         let moves =

@@ -15,6 +15,7 @@ mod waiting;
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
+use capabilities::Capability;
 use queue::{ChunkReply, ChunkResult, Delivery, HeldPart, Outcome, Peeked, Reply};
 use types::{ConsumerKey, GroupId, NodeId, QueueId};
 
@@ -26,7 +27,6 @@ pub(crate) use self::{
 use self::{bodies::Unavailable, confirms::Replier};
 use crate::{
     api::{Answer, DeliveredRecord, PeekedRecords, SessionDelivery, Sessions},
-    features::Features,
     meta::machine::MetaState,
     metrics,
     peers::{
@@ -164,7 +164,7 @@ impl Effects {
     /// Returns whether the sessions of a node ask for messages that they were not given: those of older versions do
     /// not.
     fn asks(&self, node: NodeId) -> bool {
-        node == self.node || self.liveness.understands(node, Features::PARTS)
+        node == self.node || self.liveness.understands(node, Capability::DeliveriesInParts)
     }
 
     /// Sends a session the next part of what its consumer holds.
@@ -270,7 +270,9 @@ impl Effects {
 
     /// Returns whether the sessions of a node know [`Answer::Repairing`].
     fn waits_for_repairs(&self, node: NodeId) -> bool {
-        node == self.node || self.meta.read().has_format_4() || self.liveness.understands(node, Features::REPAIR)
+        node == self.node
+            || self.meta.read().has(Capability::BodyRepair)
+            || self.liveness.understands(node, Capability::BodyRepair)
     }
 
     /// Sends a delivery, up to the first message that is being repaired. `is_asked` says that it answers the session.
@@ -282,7 +284,7 @@ impl Effects {
         for (seq, delivered) in (first_seq..).zip(messages) {
             let (record, is_lost) = match self.bodies.record(&delivered.message).await {
                 Ok(record) => (record, false),
-                Err(Unavailable::Lost) if self.meta.read().has_format_4() => (Bytes::new(), true),
+                Err(Unavailable::Lost) if self.meta.read().has(Capability::LostMessages) => (Bytes::new(), true),
                 Err(Unavailable::Lost | Unavailable::Awaited) => {
                     self.behind.insert(consumer, queue);
                     self.stalled.insert((consumer, queue), seq);

@@ -3,6 +3,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use capabilities::Capability;
 use parking_lot::Mutex;
 use queue::{At, Command, Outcome};
 use tokio::sync::Notify;
@@ -154,7 +155,7 @@ impl LocalGroup {
         let mut machine = self.machine.lock();
         machine.apply_entry(At { index, proposed_at }, &chunks, &mut outcome);
         replies.record_and_fill(&chunks, &mut outcome.replies);
-        if !machine.has_format_4() {
+        if !machine.has(Capability::TimeoutNotices) {
             self.timeouts.lock().record(&outcome.cancelled);
         }
         crate::metrics::duplicates(outcome.duplicates);

@@ -70,13 +70,8 @@ impl Reconcile {
         queues: &queue::Machine,
     ) -> Round {
         let mut round = Round::default();
-        if meta.has_format_4() && !queues.has_format_4() {
-            round.commands.push(Command::AdoptFormat4);
-        }
+        round.commands.extend(queues.command_to_follow(meta.data_format()));
         if group.local_node().is_none() {
-            if meta.has_stream_format() && !queues.has_stream_format() {
-                round.commands.push(Command::AdoptStreamFormat);
-            }
             // With older metadata, a queue that has arrived would be deleted, and one that has left created.
             if meta.moves().epoch(group) >= queues.epoch()
                 && queues.transit().is_none_or(|(_, inactive)| inactive.is_none())

@@ -1,6 +1,7 @@
 //! Translates the settings of a queue from the terms of the metadata to those of the queue machine. Nothing else does
 //! that.
 
+use capabilities::Capability;
 use queue::{
     Command, DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, Retention,
     RetryKind,
@@ -10,7 +11,7 @@ use types::{GroupId, QueueId, Timestamp};
 /// Returns the command that creates a queue or a stream in its group, in the cluster's data format.
 pub fn create_command(machine: &metadata::Machine, queue: QueueId) -> Command {
     match machine.queue_by_id(queue).and_then(|queue| retention(machine, queue)) {
-        Some(retention) if machine.has_stream_format() => {
+        Some(retention) if machine.has(Capability::StreamMachine) => {
             Command::Stream(stream::Command::Create { stream: queue, retention })
         }
         Some(_) | None => Command::CreateQueue { queue, config: queue_config(machine, queue) },
@@ -34,7 +35,8 @@ pub(crate) fn restart_commands(
         queues: queues().map(|queue| queue.id).collect(),
         moved: queues().filter(|queue| queue.first_group.is_some()).map(|queue| queue.id).collect(),
     };
-    let mut commands = vec![Command::AdoptFormat4];
+    // The replica's format is not known here, and a switch that it has made already changes nothing.
+    let mut commands = Vec::from_iter(queue::Machine::new().command_to_follow(Capability::ForcedRecovery.format()));
     for queue in queues() {
         commands.push(create_command(meta, queue.id));
         // A time to live that has been lifted since must not expire the messages.
@@ -50,7 +52,7 @@ pub(crate) fn restart_commands(
 /// Returns the command that updates the settings of a queue or a stream, if they differ from those in the metadata.
 pub(crate) fn configure_command(meta: &metadata::Machine, queues: &queue::Machine, queue: QueueId) -> Option<Command> {
     let declared = meta.queue_by_id(queue)?;
-    if queues.has_stream_format()
+    if queues.has(Capability::StreamMachine)
         && let Some(retention) = retention(meta, declared)
     {
         let configure = Command::Stream(stream::Command::Configure { stream: queue, retention });
@@ -83,8 +85,8 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
         metadata::DeadLetterStrategy::AtMostOnce => DeadLetterStrategy::AtMostOnce,
         metadata::DeadLetterStrategy::AtLeastOnce => DeadLetterStrategy::AtLeastOnce,
     };
-    let deduplication = settings.deduplication.filter(|_| machine.has_format_4());
-    let offline = if !settings.drops_qos0_offline || !machine.has_format_4() {
+    let deduplication = settings.deduplication.filter(|_| machine.has(Capability::Deduplication));
+    let offline = if !settings.drops_qos0_offline || !machine.has(Capability::OfflineDrops) {
         Offline::Keep
     } else if queue.name.as_bytes().ends_with(b"qos0") {
         Offline::DropAll
@@ -95,7 +97,7 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
         offline,
         is_paused: queue.is_paused,
         grouping: match settings.groups {
-            Some(metadata::MessageGroups { key, is_ordered, is_fair }) if machine.has_format_4() => {
+            Some(metadata::MessageGroups { key, is_ordered, is_fair }) if machine.has(Capability::MessageGroups) => {
                 Some(Box::new(Grouping { key, is_ordered, is_fair }))
             }
             Some(_) | None => None,

@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::Capability;
 use queue::{At, Chunk, Command, Mark, Move, Outcome, StreamFacts, StreamQuestion, StreamStart};
 use storage::LogStore;
 use tokio::sync::{Notify, watch};
@@ -56,7 +57,7 @@ pub(crate) struct ShardMachine {
     /// The number of messages in the entries since the last sample.
     messages: u64,
     urgency: Urgency,
-    cluster_has_format_4: Arc<AtomicBool>,
+    may_switch_format: Arc<AtomicBool>,
 }
 
 /// A leader's answer about a stream.
@@ -98,14 +99,14 @@ impl ShardMachine {
             disconnected: Disconnected::default(),
             replies: ReplyCache::default(),
             timeouts: TimeoutCache::default(),
-            cluster_has_format_4: Arc::default(),
+            may_switch_format: Arc::default(),
         }
     }
 
-    /// Has the group adopt data format 4 ahead of any command that this node proposes after the flag has been set.
+    /// Has the group adopt its latest data format ahead of any command that this node proposes after the flag has been set.
     /// The supervisor comes too late for a new group, whose first commands or queues already rely on the format.
-    pub(crate) fn following_format(self, cluster_has_format_4: Arc<AtomicBool>) -> Self {
-        ShardMachine { cluster_has_format_4, ..self }
+    pub(crate) fn following_format(self, may_switch_format: Arc<AtomicBool>) -> Self {
+        ShardMachine { may_switch_format, ..self }
     }
 
     /// Returns a channel that closes when a stream may have grown; `None` when it has or had a message at that place.
@@ -255,7 +256,7 @@ impl Machine for ShardMachine {
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
         self.replies.record_and_fill(&chunks, &mut outcome.replies);
-        if !self.queues.has_format_4() {
+        if !self.queues.has(Capability::TimeoutNotices) {
             self.timeouts.record(&outcome.cancelled);
         }
         self.disconnected.applied(&chunks, &self.queues);
@@ -304,9 +305,8 @@ impl Machine for ShardMachine {
             metrics::leadership();
         }
         self.batcher.lead(term, self.queues.time());
-        if !self.queues.has_format_4() {
-            let adopt = system_chunk(vec![Command::AdoptFormat4]);
-            self.batcher.set_preamble(Arc::clone(&self.cluster_has_format_4), adopt);
+        if let Some(switch) = self.queues.command_to_follow(queue::GROUP_FORMAT_LATEST) {
+            self.batcher.set_preamble(Arc::clone(&self.may_switch_format), system_chunk(vec![switch]));
         }
         // The last leader may not have told of its last commits.
         self.urgency.raise_to(self.queues.next_index());

@@ -186,7 +186,7 @@ impl Cluster {
         let Disk::Memory(store) = &self.disks[at] else { panic!("only for disks in memory") };
         let (network, store) = (Environment::default().network, store.clone());
         let store: Arc<dyn LogStore> = store;
-        let asking = replication::members_up(&store, &self.addresses[..self.founding], &*network);
+        let asking = replication::members_up_in("", &store, &self.addresses[..self.founding], &*network);
         Builder::new_current_thread().enable_all().build().unwrap().block_on(asking).unwrap()
     }
 

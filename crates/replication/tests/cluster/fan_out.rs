@@ -1,5 +1,6 @@
 //! Messages to many queues: target sets come with data format 3.
 
+use capabilities::{Capability, DataFormat};
 use queue::{Command, Enqueue, EnqueueOptions, EnqueueRun, QueueConfig};
 use replication::{Groups, Metadata};
 use types::{BlobBuilder, GroupId, QueueId, RecordParts};
@@ -36,15 +37,17 @@ fn target_sets_come_with_format_3_and_take_less_of_the_log() {
     let create = |id| Command::CreateQueue { queue: QueueId(id), config: QueueConfig::default() };
     node.submit(GROUP, node.session(1), 0, (1..=QUEUES).map(create).collect());
     node.recorder.answers(node.session(1), GROUP, 1);
-    assert_eq!(node.replication.read().feature_level(), 0);
+    assert_eq!(node.replication.read().data_format(), DataFormat::V1);
 
     let mut chunks = 1;
     publish(node, chunks);
     let last_head_bytes =
         || cluster.on_disk_of(leader, GROUP).last.map_or(0, |entry| u64::try_from(entry.head.len()).unwrap());
     until("the first chunk is written with a run for each message and queue", || last_head_bytes() > 30 * QUEUES);
-    node.propose(metadata::Command::adopt_stream_format());
-    until("all nodes know the level", || cluster.nodes().all(|node| node.replication.read().has_stream_format()));
+    node.propose(metadata::Command::adopt(DataFormat::V3));
+    until("all nodes know the level", || {
+        cluster.nodes().all(|node| node.replication.read().has(Capability::StreamMachine))
+    });
     until("chunks are written with target sets", || {
         chunks += 1;
         publish(node, chunks);

@@ -19,6 +19,7 @@ mod moves;
 mod quorum;
 mod recorder;
 mod repair;
+mod requests;
 mod snapshots;
 mod stalls;
 mod streams;

@@ -1,24 +1,12 @@
 //! Who may stop without taking the majority away from a group.
 
-use std::sync::Arc;
-
-use bytes::Bytes;
-use replication::{BoxFuture, CriticalGroup, PeerAnswer};
-use types::{GroupId, NodeId};
+use replication::{CriticalGroup, RequestHandlers};
+use types::GroupId;
 
 use crate::{
     cluster::{Cluster, SHARDS, TIMERS},
     recorder::until,
 };
-
-/// Answers the questions of the broker, which has none here.
-pub(crate) struct Silent;
-
-impl PeerAnswer for Silent {
-    fn answer(&self, _: NodeId, _: Bytes) -> BoxFuture<Bytes> {
-        Box::pin(async { Bytes::new() })
-    }
-}
 
 fn critical(cluster: &Cluster, at: usize) -> Vec<CriticalGroup> {
     let node = cluster.node(at);
@@ -29,7 +17,7 @@ fn critical(cluster: &Cluster, at: usize) -> Vec<CriticalGroup> {
 fn a_node_may_stop_while_the_others_are_there_and_no_longer_when_one_has_gone() {
     let mut cluster = Cluster::in_memory();
     cluster.settle();
-    cluster.nodes().for_each(|node| node.replication.answer_with(Arc::new(Silent)));
+    cluster.nodes().for_each(|node| node.replication.serve_requests(RequestHandlers::default()));
     for at in 0..3 {
         until("the others do without it", || critical(&cluster, at).is_empty());
     }
@@ -41,6 +29,6 @@ fn a_node_may_stop_while_the_others_are_there_and_no_longer_when_one_has_gone() 
     }
 
     cluster.revive(2, TIMERS);
-    cluster.node(2).replication.answer_with(Arc::new(Silent));
+    cluster.node(2).replication.serve_requests(RequestHandlers::default());
     until("the others do without it again", || critical(&cluster, 0).is_empty());
 }

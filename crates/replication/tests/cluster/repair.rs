@@ -1,15 +1,13 @@
 //! Damaged message bodies are fetched from another replica, and those that none has are reported.
 
-use std::sync::Arc;
-
+use capabilities::DataFormat;
 use queue::{Command, ConsumerOptions, StreamStart};
-use replication::{Answer, ChunkReplies, Disks, Groups, Metadata, Pace, create_command};
+use replication::{Answer, ChunkReplies, Disks, Groups, Metadata, Pace, RequestHandlers, create_command};
 use storage::{LogStore, sim::BlobDamage};
 use types::{ConsumerKey, FieldTable, FieldValue, GroupId, QueueId, SeqRange, ShortStr};
 
 use crate::{
     cluster::{Cluster, TIMERS},
-    quorum::Silent,
     recorder::{DEADLINE, until},
     time::declare_with,
 };
@@ -36,7 +34,7 @@ impl Filled {
         let mut cluster = Cluster::in_memory();
         cluster.settle();
         let node = cluster.node(0);
-        until("the cluster has format 4", || node.runtime().block_on(node.replication.adopt_format_4()));
+        until("the cluster has format 4", || node.runtime().block_on(node.replication.adopt(DataFormat::V4)));
         (nodes..3).for_each(|at| cluster.kill(at));
         let node = cluster.node(0);
         let mut table = FieldTable::default();
@@ -71,7 +69,7 @@ impl Filled {
 
     fn start(&mut self) {
         (0..3).for_each(|at| self.cluster.revive(at, TIMERS));
-        self.cluster.nodes().for_each(|node| node.replication.answer_with(Arc::new(Silent)));
+        self.cluster.nodes().for_each(|node| node.replication.serve_requests(RequestHandlers::default()));
         self.cluster.settle();
     }
 
@@ -225,7 +223,7 @@ fn a_voter_stays_while_its_successor_lacks_an_entry() {
     (0..3).for_each(|at| filled.damage(at, 2, BlobDamage::Unreadable));
     let fourth = filled.cluster.add();
     let (node, successor) = (filled.cluster.node(0), filled.cluster.node(fourth));
-    successor.replication.answer_with(Arc::new(Silent));
+    successor.replication.serve_requests(RequestHandlers::default());
     until("the third node is to leave", || node.order(|node| node.decommission(filled.cluster.name(2), false)).is_ok());
     let votes =
         || node.replication.status().iter().any(|one| one.group == GROUP && one.members.contains(&successor.id));

@@ -1,6 +1,7 @@
 //! Streams: the switch to data format 3, and queries through a node that does not lead.
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use metadata::{ConnectionId, DeclareQueue, Home, PutVhost};
 use queue::Command;
 use replication::{Groups, Metadata, create_command};
@@ -38,7 +39,7 @@ fn the_first_stream_switches_a_cluster_without_a_key_and_a_follower_learns_of_a_
         group: GROUP,
     }));
     let metadata::Reply::Queue { queue: stream, .. } = declared else { panic!("{declared:?}") };
-    assert!(node.runtime().block_on(node.replication.adopt_stream_format()));
+    assert!(node.runtime().block_on(node.replication.adopt(DataFormat::V3)));
 
     let (session, create) = (node.session(1), create_command(&node.replication.read(), stream));
     let join = |number| {

@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use capabilities::Capability;
 use rocksdb::{
     ColumnFamily, DB, ErrorKind, Options as RocksOptions, ReadOptions, WaitForCompactOptions, WriteBatch, WriteOptions,
     statistics::Ticker,
@@ -138,10 +139,10 @@ impl Disk {
         self.db.cancel_all_background_work(false);
     }
 
-    /// Whether the folder is known to have at least this format, so that no version opens it that cannot read that one.
-    pub(crate) fn has_format(&self, least: u32) -> bool {
+    /// Whether the folder is known to have a format with this capability, so that no version opens it that lacks it.
+    pub(crate) fn has(&self, capability: Capability) -> bool {
         let found = self.db.get(keys::FORMAT_KEY).ok().flatten();
-        found.and_then(|found| str::from_utf8(&found).ok()?.parse::<u32>().ok()).is_some_and(|found| found >= least)
+        found.and_then(|found| keys::format_of(&found)).is_some_and(|format| format.has(capability))
     }
 
     /// Index up to which the group's log was purged, with the log id that was given for it.

@@ -5,6 +5,7 @@
 
 use std::{fs, path::Path};
 
+use capabilities::DataFormat;
 use rocksdb::{DB, WriteBufferManager};
 use rustix::{
     fs::{FlockOperation, fcntl_lock},
@@ -22,7 +23,11 @@ use crate::{Error, Options, keys};
 const OPEN: &str = "opening the data directory";
 const FAMILIES: [&str; 5] = [keys::CF_DEFAULT, keys::CF_LOG, keys::CF_BODY, keys::CF_META, keys::CF_CHECKPOINT];
 
-pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(Disk, FlushSize, u32), Error> {
+pub(super) fn open(
+    path: &Path,
+    options: &Options,
+    cache: &rocksdb::Cache,
+) -> Result<(Disk, FlushSize, DataFormat), Error> {
     fs::create_dir_all(path).map_err(|e| Error::disk(OPEN, e))?;
     check_key(path, options, cache)?;
     let sizes = Sizes::new(options, space::disk_bytes(path)?);
@@ -38,7 +43,7 @@ pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Re
     let batches = check_writes(path, &db, mark.read())?;
     let format = match read_format(path, &db)? {
         Some(format) => format,
-        None => write_format(&db, keys::FORMAT).map(|()| keys::FORMAT)?,
+        None => write_format(&db, DataFormat::default()).map(|()| DataFormat::default())?,
     };
     Ok((Disk::new(db, rocks, mark, sizes, batches, options.fault.clone()), FlushSize::new(memtables), format))
 }
@@ -144,24 +149,24 @@ fn check_tables(path: &Path, db: &DB) -> Result<(), Error> {
 }
 
 /// Returns the format of the database, if this version knows it; `None` for a new database.
-fn read_format(path: &Path, db: &DB) -> Result<Option<u32>, Error> {
+fn read_format(path: &Path, db: &DB) -> Result<Option<DataFormat>, Error> {
     let found = db.get(keys::FORMAT_KEY).map_err(|e| at_start(path, classify::of_read(OPEN, &e)))?;
     let Some(found) = found else { return Ok(None) };
-    match (keys::FORMAT..=keys::FORMAT_LATEST).find(|known| found == known.to_string().as_bytes()) {
+    match keys::format_of(&found) {
         Some(known) => Ok(Some(known)),
         None => Err(other_format(path, String::from_utf8_lossy(&found).into_owned())),
     }
 }
 
 /// Writes the version, durably. A new database gets it before anything else.
-pub(super) fn write_format(db: &DB, format: u32) -> Result<(), Error> {
+pub(super) fn write_format(db: &DB, format: DataFormat) -> Result<(), Error> {
     let mut synced = rocksdb::WriteOptions::default();
     synced.set_sync(true);
     db.put_opt(keys::FORMAT_KEY, format.to_string(), &synced).map_err(|e| classify::of_write(OPEN, &e))
 }
 
 fn other_format(path: &Path, found: String) -> Error {
-    Error::Format { path: path.to_path_buf(), found, known: keys::FORMAT_LATEST }
+    Error::Format { path: path.to_path_buf(), found, known: DataFormat::LATEST.number() }
 }
 
 fn open_error(path: &Path, error: &rocksdb::Error) -> Error {

@@ -42,7 +42,7 @@ impl RocksStore {
 
     /// Returns the format of the data directory, which never falls.
     pub fn data_format(&self) -> u32 {
-        *self.format.lock()
+        self.format.lock().number()
     }
 
     /// Publishes the metrics that RocksDB and the file system keep. Called before a scrape.

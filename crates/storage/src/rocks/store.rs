@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use types::GroupId;
 
 use super::{RocksStore, view};
@@ -82,12 +83,13 @@ impl LogStore for RocksStore {
         result.recv().map_err(|_| Error::Closed)?
     }
 
-    fn mark_target_sets(&self) -> Result<(), Error> {
-        self.raise_format(keys::FORMAT_TARGET_SETS)
-    }
-
-    fn mark_format_4(&self) -> Result<(), Error> {
-        self.raise_format(keys::FORMAT_LOST_MESSAGES)
+    fn raise_format(&self, to: DataFormat) -> Result<(), Error> {
+        let mut format = self.format.lock();
+        if !format.includes(to) {
+            super::open::write_format(&self.disk.db, to)?;
+            *format = to;
+        }
+        Ok(())
     }
 
     fn evict_caches(&self) {

@@ -3,6 +3,7 @@
 use std::{os::unix::fs::FileExt, time::Duration};
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use types::GroupId;
 
 use super::*;
@@ -51,34 +52,36 @@ fn a_replaced_blob_is_packed_only_in_a_folder_that_older_versions_do_not_open() 
         assert_eq!(store.read_log(GROUP, index..index + 1, 1).unwrap()[0].blob, blob);
         store.disk.db.get_cf(store.disk.families().body, keys::entry(GROUP, index)).unwrap().unwrap().len()
     };
-    store.mark_stamped().unwrap();
+    store.raise_format(DataFormat::V2).unwrap();
     assert_eq!(stored_bytes(1), 4000);
-    store.mark_target_sets().unwrap();
+    store.raise_format(DataFormat::V3).unwrap();
     assert!(stored_bytes(2) < 50);
 }
 
 #[test]
 fn a_folder_of_another_format_is_refused_with_both_versions() {
     let folder = tempfile::tempdir().unwrap();
-    open(folder.path()).unwrap().mark_stamped().unwrap();
+    open(folder.path()).unwrap().raise_format(DataFormat::V2).unwrap();
     {
         let store = open(folder.path()).unwrap();
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"2");
         assert_eq!(store.data_format(), 2);
-        store.mark_target_sets().unwrap();
+        store.raise_format(DataFormat::V3).unwrap();
         assert_eq!(store.data_format(), 3);
     }
     {
         let store = open(folder.path()).unwrap();
-        store.mark_stamped().unwrap();
+        store.raise_format(DataFormat::V2).unwrap();
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"3", "the format never falls");
-        store.mark_format_4().unwrap();
+        store.raise_format(DataFormat::V4).unwrap();
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"4");
-        store.disk.db.put(keys::FORMAT_KEY, b"5").unwrap();
+        store.raise_format(DataFormat::V5).unwrap();
+        assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"5");
+        store.disk.db.put(keys::FORMAT_KEY, b"6").unwrap();
     }
     let error = open(folder.path()).unwrap_err();
-    assert!(matches!(&error, Error::Format { found, known: 4, .. } if found == "5"));
-    assert!(error.to_string().contains("format 4") && error.to_string().contains("format 5"), "{error}");
+    assert!(matches!(&error, Error::Format { found, known: 5, .. } if found == "6"));
+    assert!(error.to_string().contains("format 5") && error.to_string().contains("format 6"), "{error}");
 }
 
 #[test]

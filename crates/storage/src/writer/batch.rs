@@ -1,6 +1,7 @@
 //! Assembles a RocksDB batch from operations.
 
 use bytes::Bytes;
+use capabilities::Capability;
 use rocksdb::WriteBatch;
 use types::GroupId;
 
@@ -152,7 +153,7 @@ impl<'a> Assembler<'a> {
     }
 
     fn replace_blobs(&mut self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
-        let may_pack = self.disk.has_format(keys::FORMAT_PACKED);
+        let may_pack = self.disk.has(Capability::PackedBodies);
         for (index, blob) in blobs {
             if group.local_node().is_some() {
                 // These blobs were never appended, and their deletion has to count towards a compaction too.

@@ -10,6 +10,7 @@ use std::{
     },
 };
 
+use capabilities::DataFormat;
 use storage::{Checkpoint, Error, LogStore, RocksStore, damage};
 use types::GroupId;
 
@@ -259,7 +260,7 @@ fn a_rebuilt_store_has_everything_but_the_bodies_that_cannot_be_read() {
     wait(|done| store.write_checkpoint(A, checkpoint.clone(), done)).unwrap();
     wait(|done| store.save_vote(A, "vote".into(), done)).unwrap();
     store.purge(A, 5, "purged".into());
-    store.mark_format_4().unwrap();
+    store.raise_format(DataFormat::V4).unwrap();
     store.write_node_value("uuid", "1234".into()).unwrap();
     let state = store.recover(A).unwrap();
     drop(store);

@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use storage::{Checkpoint, Completion, Error, LogRecord, LogStore, Options, RocksStore, SealKeys, damage};
 use types::GroupId;
 
@@ -68,6 +69,16 @@ fn a_key_is_set_rotated_and_removed_and_no_file_keeps_the_plain_text() {
         write(&store, index);
         drop(store);
         assert_eq!(has_secret(folder.path()), is_plain, "{keys}");
+    }
+}
+
+#[test]
+fn a_change_of_the_key_never_lowers_the_format() {
+    let folder = tempfile::tempdir().unwrap();
+    assert_eq!(open(folder.path(), "a").unwrap().data_format(), 4);
+    open(folder.path(), "a").unwrap().raise_format(DataFormat::V5).unwrap();
+    for keys in ["ba", "b", "-b", ""] {
+        assert_eq!(open(folder.path(), keys).unwrap().data_format(), 5, "{keys}");
     }
 }
 

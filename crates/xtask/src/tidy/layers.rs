@@ -7,8 +7,9 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 54] = [
+const LAYERS: [(&str, u8); 55] = [
     ("types", 0),
+    ("capabilities", 0),
     ("patterns", 0),
     ("page", 0),
     ("archive", 0),

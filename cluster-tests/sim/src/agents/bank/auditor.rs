@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use amqp_codec::methods::{Method, queue};
 use rand::Rng;
-use replication::Replication;
+use replication::{Replication, RequestHandlers};
 use test_streams::bank::{Kind, QUEUES};
 use tokio::time::{Instant, sleep};
 use types::{FieldTable, FieldValue};
@@ -13,6 +13,7 @@ use crate::{
     agents::{AGAIN, Agent, backups},
     bank::Stage,
     client::{Gone, short},
+    invariants::Invariant,
     transactions,
 };
 
@@ -25,7 +26,7 @@ const POLL: Duration = Duration::from_millis(20);
 
 pub(super) async fn run(mut agent: Agent) {
     let Some(running) = agent.world.running(agent.at) else { return };
-    running.replication.answer_with(Arc::new(backups::NoAnswers));
+    running.replication.serve_requests(RequestHandlers::default());
     while wait_for_backup(&mut agent).await {
         audit_backup(&agent, &running.replication).await;
     }
@@ -75,7 +76,9 @@ async fn audit_backup(agent: &Agent, replication: &Replication) {
     let contents = backups::restored_messages(agent, &archive).map_err(|why| format!("cannot restore it: {why:#}"));
     match contents.and_then(|contents| bank.ledger.audit(since, &contents)) {
         Ok(()) => *bank.backups.lock() += 1,
-        Err(what) => agent.world.violation(format!("a backup of the bank: {what}")),
+        Err(what) => {
+            agent.world.violation(Invariant::AtomicCommits.broken(format_args!("a backup of the bank: {what}")))
+        }
     }
 }
 

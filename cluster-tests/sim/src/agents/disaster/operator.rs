@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use broker_core::AdminError;
+use capabilities::DataFormat;
 use futures_util::future::try_join_all;
 use links::{
     Component,
@@ -79,7 +80,7 @@ async fn drop_lost(agent: &Agent, replication: &Replication) {
 }
 
 async fn set_up(agent: &Agent, replication: &Replication) {
-    if !replication.adopt_stream_format().await {
+    if !replication.adopt(DataFormat::V3).await {
         return;
     }
     let queues = BACKLOGS.into_iter().chain(SHOVELLED).chain([SINK, EXPIRING]);

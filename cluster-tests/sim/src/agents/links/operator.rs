@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use amqp_codec::methods::{Method, exchange, queue};
 use broker_core::AdminError;
+use capabilities::DataFormat;
 use futures_util::future::try_join_all;
 use links::{
     Component,
@@ -25,7 +26,7 @@ use crate::{
 
 pub(super) async fn run(mut agent: Agent, plan: LinksPlan) {
     let Some(running) = agent.world.running(agent.at) else { return };
-    while !agent.broker.read_metadata().is_bootstrapped() || !running.replication.adopt_stream_format().await {
+    while !agent.broker.read_metadata().is_bootstrapped() || !running.replication.adopt(DataFormat::V3).await {
         sleep(AGAIN).await;
     }
     if !agent.world.links.lock().is_set_up {

@@ -3,12 +3,13 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use rand::Rng;
+use replication::RequestHandlers;
 use tokio::time::sleep;
 
 use crate::{
     agents::{
         Agent,
-        backups::{NoAnswers, download, restored_messages},
+        backups::{download, restored_messages},
     },
     oracle::{MessageId, Verdict},
     world::Phase,
@@ -16,7 +17,7 @@ use crate::{
 
 pub(super) async fn run(mut agent: Agent) {
     let Some(running) = agent.world.running(agent.at) else { return };
-    running.replication.answer_with(Arc::new(NoAnswers));
+    running.replication.serve_requests(RequestHandlers::default());
     while agent.world.phase() == Phase::Work {
         sleep(Duration::from_millis(agent.random.random_range(500..5_000))).await;
         let before = outstanding(&agent);

@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use bytes::Bytes;
+use capabilities::Capability;
 use message::Stored;
 use types::{MessageRecord, ShortStr};
 
@@ -26,9 +27,7 @@ impl Broker {
         records: Vec<Bytes>,
     ) -> Result<(), ClientError> {
         let refused = |why: String| ClientError::from(&Failure::precondition(why));
-        if !self.read_metadata().has_stream_format() {
-            return Err(refused("a restore needs the feature flag data_format_3".to_owned()));
-        }
+        self.read_metadata().require(Capability::QueueRestore).map_err(|missing| refused(missing.to_string()))?;
         let decode = |record| {
             let stored = Stored::decode(record).map_err(|why| why.to_string())?;
             stored.validate().map(|()| stored)

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use capabilities::Capability;
 use message::Stored;
 use queue::{Command, Got, Place, Refusal, Reply};
 use replication::{Answer, ChunkReplies, PeekedRecords};
@@ -70,7 +71,7 @@ impl Holder {
         if answers.iter().any(|answer| matches!(answer, Answer::Got(..))) {
             return self.readable(answers).await.map(Some);
         }
-        if !self.has_format_4() {
+        if !self.has(Capability::QueueSearch) {
             return Ok(None);
         }
         // `Get` skips the messages of a paused queue, those of busy groups, and those that are not in their groups yet.
@@ -152,8 +153,7 @@ impl Holder {
 
     /// Returns the record of a message that was taken without it. It is empty if the message is lost.
     async fn reread(&mut self, seq: u64) -> Result<Bytes, ClientError> {
-        // Earlier data formats cannot withhold a lost message.
-        if !self.has_format_4() {
+        if !self.has(Capability::LostMessages) {
             return Err(unrepaired());
         }
         let peek = Command::PeekHeld { queue: self.queue, number: ConsumerKey::GET, seq };
@@ -175,8 +175,8 @@ impl Holder {
         Err(unrepaired())
     }
 
-    pub(super) fn has_format_4(&self) -> bool {
-        self.services.metadata().read().has_format_4()
+    pub(super) fn has(&self, capability: Capability) -> bool {
+        self.services.metadata().read().has(capability)
     }
 
     /// Submits a chunk and returns its answers; `None`: it was applied, and the answers are lost.
@@ -212,7 +212,7 @@ impl Drop for Holder {
     fn drop(&mut self) {
         self.services.backend().registry.close(self.session);
         // No consumer was sent what is still held, so it does not count as a failed delivery.
-        let give_back = if self.has_format_4() {
+        let give_back = if self.has(Capability::Recall) {
             Command::Recall { queue: self.queue, number: ConsumerKey::GET, keep_up_to: 0 }
         } else {
             let ranges = vec![SeqRange { first: 0, last: u64::MAX }];

@@ -1,6 +1,7 @@
 //! Pages through the ready and delayed messages of a queue, and evaluates a selector on them.
 
 use bytes::BytesMut;
+use capabilities::Capability;
 use filter::Filter;
 use message::{
     Format, Stored,
@@ -41,12 +42,10 @@ impl Broker {
     /// Prepares a search by a JMS selector. An empty one matches all messages.
     ///
     /// # Errors
-    /// When the selector is invalid, the queue is a stream, or the cluster lacks data format 4.
+    /// When the selector is invalid, the queue is a stream, or the cluster lacks the capability.
     pub fn search(&self, queue: QueueId, selector: &str) -> Result<Search, AdminError> {
         self.check_no_stream(queue, "searched")?;
-        if !self.read_metadata().has_format_4() {
-            return Err(refusal("searching a queue needs the feature flag data_format_4".to_owned()));
-        }
+        self.require(Capability::QueueSearch)?;
         if selector.trim().is_empty() {
             return Ok(Search { queue, filter: Filter::default() });
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use capabilities::Capability;
 use queue::{Command, Enqueue, Reply, RollbackCause, SettlementKind};
 use replication::Answer;
 use routing::QueueRef;
@@ -41,7 +42,10 @@ impl Holder {
         }
         let address = self.services.metadata().read().queue_by_id(to).map(metadata::Queue::address);
         let target = QueueRef { queue: to, group: address.ok_or_else(gone)? };
-        if !self.has_format_4() || self.address.local_node().is_some() || target.group.local_node().is_some() {
+        if !self.has(Capability::AtomicCommits)
+            || self.address.local_node().is_some()
+            || target.group.local_node().is_some()
+        {
             return self.copy_and_settle(held, target, moved).await;
         }
         let mut size = held.len();

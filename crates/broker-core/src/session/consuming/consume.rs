@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use capabilities::Capability;
 use queue::{ConsumerOptions, Refusal, Reply};
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -62,10 +63,13 @@ impl Consuming {
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.client.vhost)?;
         let view = SenderView::asked(cx.shared, &consume.arguments, &name)?;
         let selector = super::select::read(&mut consume, is_stream, || failure::queue(&name, &cx.shared.client.vhost))?;
-        if selector.is_some() && !super::stop::has_format_4(cx.shared) {
-            return Err(Failure::precondition(
-                "a selector on a queue needs the feature flag data_format_4: upgrade all nodes, and enable it",
-            ));
+        if selector.is_some() {
+            cx.shared
+                .client
+                .services
+                .metadata()
+                .require(Capability::Selectors)
+                .map_err(|missing| Failure::precondition(missing.to_string()))?;
         }
         if is_stream {
             let reader = Reader::new(&consume, self.prefetch, &failure::queue(&name, &cx.shared.client.vhost))?;

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use capabilities::Capability;
 use message::Stored;
 use origin::Stamped;
 use queue::Got;
@@ -86,7 +87,7 @@ impl Consuming {
         got: Got,
     ) -> Result<Step, Failure> {
         self.note_got(cx, endpoint, getting.place, got.seq);
-        if !cx.shared.client.services.metadata().read().has_stream_format() {
+        if !cx.shared.client.services.metadata().read().has(Capability::AwaitedRepair) {
             give_back(cx, endpoint, getting.place, SeqRange::one(got.seq));
             return Err(Failure::unreadable());
         }
@@ -106,13 +107,13 @@ impl Consuming {
         mut held: PeekedRecords,
     ) -> Result<Option<Step>, Failure> {
         let Getting { place, no_ack, .. } = *getting;
-        let has_format_4 = cx.shared.client.services.metadata().read().has_format_4();
+        let can_withhold = cx.shared.client.services.metadata().read().has(Capability::LostMessages);
         match held.records.pop() {
             Some(record) if !record.is_empty() => {
                 self.got(cx, endpoint, place, no_ack, (got, record))?;
                 return Ok(None);
             }
-            Some(_) if has_format_4 => withhold(cx.shared, endpoint, place, ConsumerKey::GET, got.seq),
+            Some(_) if can_withhold => withhold(cx.shared, endpoint, place, ConsumerKey::GET, got.seq),
             Some(_) => {
                 give_back(cx, endpoint, place, SeqRange::one(got.seq));
                 return Err(Failure::unreadable());

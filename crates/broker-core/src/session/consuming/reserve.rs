@@ -14,7 +14,7 @@ use super::{
     Consuming,
     consumer::Consumer,
     credit::tightest,
-    stop::{StopKind, has_format_4},
+    stop::{StopKind, has_recall},
 };
 use crate::services::mailbox::Mail;
 
@@ -86,7 +86,7 @@ impl Consumer {
         }
         reserve.sent = 0;
         reserve.since = None;
-        if since.elapsed() <= interval(endpoint) * WINDOWS_TO_START && has_format_4(shared) {
+        if since.elapsed() <= interval(endpoint) * WINDOWS_TO_START && has_recall(shared) {
             reserve.is_active = true;
             check_later(shared, endpoint, number);
         }

@@ -2,6 +2,7 @@
 //!
 //! The queue answers with its last delivery number, and the session skips the numbers of the messages that went back.
 
+use capabilities::Capability;
 use queue::{Command, Reply};
 use replication::{Answer, ChunkReplies};
 
@@ -59,7 +60,7 @@ impl Consumer {
         keep_up_to: u64,
     ) -> usize {
         let queue = self.queue;
-        let can_recall = self.is_held() && has_format_4(shared);
+        let can_recall = self.is_held() && has_recall(shared);
         let chunk = endpoint.chunk(shared, self.group);
         if !can_recall {
             return chunk.push(Command::StopDeliveries { queue, number, keep_up_to });
@@ -133,6 +134,6 @@ impl Consuming {
 }
 
 /// Returns true if all nodes understand [`Command::Reserve`] and [`Command::Recall`].
-pub(super) fn has_format_4(shared: &Shared) -> bool {
-    shared.client.services.metadata().read().has_format_4()
+pub(super) fn has_recall(shared: &Shared) -> bool {
+    shared.client.services.metadata().read().has(Capability::Recall)
 }

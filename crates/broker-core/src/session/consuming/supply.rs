@@ -12,7 +12,7 @@ use super::{
     super::{declaring::Place, endpoint::Endpoint, request::Disposition, shared::Shared},
     Consuming,
     consumer::Consumer,
-    stop::has_format_4,
+    stop::has_recall,
 };
 
 /// What may wait for a client to read before its queue is told to pause. More than a consumer with a usual prefetch of
@@ -111,7 +111,7 @@ pub(crate) fn withhold(shared: &mut Shared, endpoint: &mut Endpoint, place: Plac
 /// Gives back to its queue what a consumer that ends was given after `last_seq`, the last that it was sent. The session
 /// cannot know whether there is anything, and what is left at its end would count as failed deliveries.
 pub(crate) fn give_back_unsent(shared: &mut Shared, endpoint: &mut Endpoint, place: Place, number: u32, last_seq: u64) {
-    if has_format_4(shared) {
+    if has_recall(shared) {
         endpoint.chunk(shared, place.group).push(Command::Recall { queue: place.queue, number, keep_up_to: last_seq });
         return;
     }

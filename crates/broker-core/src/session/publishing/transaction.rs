@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::Capability;
 use queue::{Command, Settlement, SettlementKind};
 use types::{ConsumerKey, GroupId, QueueId, SeqRange, SessionId};
 
@@ -246,7 +247,7 @@ impl Transaction {
 
     fn place(&mut self, services: &Services, address: GroupId, queue: QueueId) -> Option<GroupId> {
         *self.places.entry(queue).or_insert_with(|| {
-            let is_atomic = address.local_node().is_none() && services.metadata().read().has_format_4();
+            let is_atomic = address.local_node().is_none() && services.metadata().read().has(Capability::AtomicCommits);
             is_atomic.then(|| services.groups().group_of(address, queue))
         })
     }

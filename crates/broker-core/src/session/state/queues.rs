@@ -1,6 +1,7 @@
 //! The queues of client ids: the state queue, and those that a client's last connection has left.
 
 use auth::{Access, Kind};
+use capabilities::Capability;
 use identity::Question;
 use metadata::{DeclareQueue, Destination, STATE_QUEUE};
 use queue::{Command, Handover};
@@ -26,11 +27,7 @@ const DONE: Response = Response::State(StateResponse::Done);
 /// Returns the declaration of the state queue, which rejects all published messages.
 pub(super) fn declare_state_queue(client: &Client) -> Result<metadata::Command, Failure> {
     let (config, machine) = (client.services.config(), client.services.metadata().read());
-    if !machine.has_stream_format() {
-        return Err(Failure::internal(
-            "client ids need the feature flag data_format_3: upgrade all nodes, and enable it",
-        ));
-    }
+    machine.require(Capability::ClientIds).map_err(|missing| Failure::internal(missing.to_string()))?;
     let arguments = [
         ("x-queue-type", FieldValue::LongStr("classic".into())),
         ("x-max-length", FieldValue::I32(0)),
@@ -161,7 +158,7 @@ impl Session {
         queue: QueueId,
         arguments: FieldTable,
     ) {
-        if !cx.shared.client.services.metadata().read().has_format_4() {
+        if !cx.shared.client.services.metadata().read().has(Capability::SessionUpdates) {
             return self.endpoint.send(cx, DONE);
         }
         let command = metadata::Command::SetQueueArguments { queue, arguments };
@@ -171,11 +168,11 @@ impl Session {
     /// The response does not wait: a shared queue without a majority must not keep a client out that has left it.
     pub(super) fn revoke_lease(&mut self, cx: &mut Context<'_, impl Protocol>, name: &ShortStr, holder: u64) {
         let machine = cx.shared.client.services.metadata().read();
-        let has_format_4 = machine.has_format_4();
+        let has_holders = machine.has(Capability::LeaseHolders);
         let found = machine.queue(cx.shared.client.vhost.as_bytes(), name.as_bytes());
         let place = found.map(|queue| (queue.address(), queue.id));
         drop(machine);
-        if has_format_4 && let Some((group, queue)) = place {
+        if has_holders && let Some((group, queue)) = place {
             self.endpoint.chunk(cx.shared, group).push(Command::RevokeLease { queue, holder });
         }
         self.endpoint.send(cx, DONE);

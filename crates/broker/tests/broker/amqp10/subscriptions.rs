@@ -1,6 +1,7 @@
 //! Topics of JMS: plain, durable and shared subscriptions.
 
 use amqp10_codec::{Attach, Durability, ExpiryPolicy, Role, Source, Target, Value};
+use capabilities::DataFormat;
 
 use super::{Peer, filter, numbered, selector, source, start, symbols, target};
 
@@ -95,7 +96,7 @@ async fn a_refused_subscription_leaves_no_queue() {
 #[tokio::test]
 async fn a_durable_subscriber_takes_over_from_another_connection_but_not_from_its_own() {
     let (fake, broker, _client, mut peer) = start().await;
-    fake.change(metadata::Command::adopt_format_4());
+    fake.change(metadata::Command::adopt(DataFormat::V4));
     let old = peer.named_receiver("s", durable("n >= 0")).await;
     publish(&mut peer, 0..1).await;
     assert_eq!(peer.bodies(old, 5).await, ["0"]);

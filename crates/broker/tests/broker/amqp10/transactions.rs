@@ -5,6 +5,7 @@ use amqp10_codec::{
     Value,
 };
 use bytes::{Bytes, BytesMut};
+use capabilities::DataFormat;
 use message::amqp10::{SectionKind, put_section};
 
 use super::{Peer, addressed, data, ready, source, start, target};
@@ -136,7 +137,7 @@ async fn an_anonymous_producer_of_jms_declares_its_queue_in_and_outside_a_transa
 #[tokio::test]
 async fn the_transactions_of_one_coordinator_end_independently() {
     let (fake, _broker, mut client, mut peer) = start().await;
-    fake.change(metadata::Command::adopt_format_4());
+    fake.change(metadata::Command::adopt(DataFormat::V4));
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
     let (good, bad) = (declare(&mut peer, coordinator).await, declare(&mut peer, coordinator).await);
     peer.transfer(link, addressed("/queues/q"), Some(within(&good, None)));
@@ -151,7 +152,7 @@ async fn the_transactions_of_one_coordinator_end_independently() {
 #[tokio::test]
 async fn a_commit_is_whole_although_its_connection_ends_before_the_answer() {
     let (fake, _broker, mut client, mut peer) = start().await;
-    fake.change(metadata::Command::adopt_format_4());
+    fake.change(metadata::Command::adopt(DataFormat::V4));
     client.publish("", "q", "input");
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
     let sender = peer.sender(target("out")).await;

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use broker::Broker;
+use capabilities::DataFormat;
 use metadata::Command;
 use test_streams::{Code, Error, Frame, Request, Start};
 
@@ -109,7 +110,7 @@ async fn members_from_before_and_after_the_switch_of_the_format_are_one_group() 
     let mut waiting = join(&broker, "app").await;
     activate(&mut active, None).await;
     expect_nothing(&mut active).await;
-    fake.change(Command::adopt_stream_format());
+    fake.change(Command::adopt(DataFormat::V3));
     let mut late = join(&broker, "app").await;
     publish(&broker, &[&[1]]).await;
     assert_eq!(messages(&mut active).await, "0=1");

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::Broker;
+use capabilities::DataFormat;
 use metadata::Command;
 use test_streams::{Code, Content, Error, Frame, Request};
 use tokio::time::sleep;
@@ -74,7 +75,7 @@ async fn offsets_from_before_the_switch_of_the_format_can_be_read_and_replaced()
     store(&mut client, "kept", 1);
     store(&mut client, "replaced", 9);
     assert_eq!(query(&mut client, "replaced").await, Some(9));
-    fake.change(Command::adopt_stream_format());
+    fake.change(Command::adopt(DataFormat::V3));
     store(&mut client, "replaced", 2);
     store(&mut client, "new", 3);
     for (name, offset) in [("kept", 1), ("replaced", 2), ("new", 3)] {

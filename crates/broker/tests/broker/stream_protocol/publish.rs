@@ -1,5 +1,6 @@
 //! Publishers: confirms, deduplication and alarms.
 
+use capabilities::DataFormat;
 use metadata::Command;
 use test_streams::{Code, Entry, Frame, Request};
 
@@ -131,7 +132,7 @@ async fn deduplication_continues_across_the_switch_of_the_format() {
     send_confirmed(&mut staying, &[1]).await;
     send_confirmed(&mut returning, &[11]).await;
     drop(returning);
-    fake.change(Command::adopt_stream_format());
+    fake.change(Command::adopt(DataFormat::V3));
     let mut returning = connect(&broker).await;
     assert_eq!(publishing_id(&mut returning, "returning").await, 11);
     declare_publisher(&mut returning, "returning").await;

@@ -1,4 +1,5 @@
 //! `broker::StreamSession`, driven as the server of release 60261bd drives it.
+#![expect(deprecated, reason = "the released interface keeps working")]
 
 use std::sync::Arc;
 

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use capabilities::Capability;
 use serde_json::{Value, json};
 
 use super::{
@@ -100,7 +101,9 @@ impl Fifo {
 
 /// Returns whether a cluster with these feature flags takes the key.
 pub(super) fn is_available(flags: &Value) -> bool {
-    items(flags).iter().any(|flag| flag["name"] == "data_format_4" && flag["state"] == "enabled")
+    items(flags)
+        .iter()
+        .any(|flag| flag["name"] == Capability::PriorityPolicy.format().flag() && flag["state"] == "enabled")
 }
 
 /// Returns whether the user's policies keep the key from a queue.

@@ -19,6 +19,7 @@ import { Health, Line, Resources, stateOf } from "./health";
 import { Join } from "./join";
 import { Moves } from "./moves";
 import { AddGroups, Rebalance } from "./rebalance";
+import { Upgrade } from "./upgrade";
 
 /** Changes of the cluster are followed more closely than figures. */
 const PAUSE_MS = 2_000;
@@ -59,6 +60,7 @@ export function Cluster() {
               ))}
             </section>
             <DiskChecks cluster={data} disks={disks} />
+            <Upgrade />
             {administrates() && <Join cluster={data} />}
             <Groups cluster={data} />
             <Rebalance />

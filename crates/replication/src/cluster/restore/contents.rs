@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io::Read};
 
 use archive::{Item, Manifest, Reader};
+use capabilities::Level;
 use queue::{At, Chunk, Outcome};
 use types::{Blob, GroupId, Timestamp};
 
@@ -59,7 +60,7 @@ impl<R: Read> Contents<R> {
             }
         }
         let metadata = proto::metadata::decode_snapshot(segments).map_err(|why| unreadable(GroupId::META, why))?;
-        if metadata.feature_level() > crate::features::Features::OWN.0 {
+        if !Level::OWN.includes(metadata.level_in_use()) {
             return Err(unreadable(GroupId::META, "it uses unknown features"));
         }
         Ok(Contents { reader, metadata })

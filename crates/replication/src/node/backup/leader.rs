@@ -18,10 +18,7 @@ use tokio::{
 };
 use types::GroupId;
 
-use super::{
-    QUESTION,
-    pages::{Pages, Unreadable},
-};
+use super::pages::{Pages, Unreadable};
 use crate::{
     api::AlarmKind,
     blocking,
@@ -61,9 +58,8 @@ struct Paused<M: Machine> {
     pause: Option<Pause>,
 }
 
-/// Answers a question that begins with [`QUESTION`].
-pub(in crate::node) async fn answer(inner: Arc<Inner>, question: Bytes) -> Bytes {
-    let Ok(request) = BackupRequest::decode(question.slice(QUESTION.len()..)) else { return Bytes::new() };
+/// Answers the node that directs a backup.
+pub(in crate::node) async fn answer(inner: Arc<Inner>, request: BackupRequest) -> Bytes {
     let id = request.id;
     let reply = pass_on(inner, request).await.unwrap_or_else(|error| BackupReply { error, ..BackupReply::default() });
     BackupReply { id, ..reply }.encode_to_vec().into()

@@ -7,9 +7,11 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::Capability;
 use metadata::{ClusterCommand, Command};
 use prost::Message as _;
 use proto::generated::peer::{RecoveryReply, RecoveryRequest, SurvivingReplica};
+use proto::requests::PeerRequest;
 use types::NodeId;
 
 use crate::{
@@ -18,7 +20,6 @@ use crate::{
         founding::FoundingError,
         recover::{ORDER, SHUT_OUT, read_nodes, write_nodes},
     },
-    features::Features,
     node::{ClusterError, Inner},
     queues::{
         chores::{COMMANDS_MAX, system_chunk},
@@ -26,13 +27,10 @@ use crate::{
     },
 };
 
-/// The beginning of the questions of a recovery.
-pub(in crate::node) const QUESTION: &[u8] = b"\0recovery";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Answers a question that begins with [`QUESTION`].
-pub(in crate::node) async fn answer(inner: Arc<Inner>, question: Bytes) -> Bytes {
-    let Ok(request) = RecoveryRequest::decode(question.slice(QUESTION.len()..)) else { return Bytes::new() };
+/// Answers the node that directs a recovery.
+pub(in crate::node) async fn answer(inner: Arc<Inner>, request: RecoveryRequest) -> Bytes {
     let reply =
         inner.serve_recovery(request).await.unwrap_or_else(|error| RecoveryReply { error, ..RecoveryReply::default() });
     RecoveryReply { is_known: true, ..reply }.encode_to_vec().into()
@@ -91,11 +89,14 @@ impl Inner {
 
     async fn ask_peer(&self, node: NodeId, request: RecoveryRequest) -> Result<RecoveryReply, String> {
         const OLDER: &str = "it runs an older version; upgrade it first";
-        if self.liveness.is_up(node) && !self.liveness.understands(node, Features::FORMAT_4) {
+        if self.liveness.is_up(node) && !self.liveness.understands(node, Capability::ForcedRecovery) {
             return Err(OLDER.to_owned());
         }
-        let question = [QUESTION, &request.encode_to_vec()].concat().into();
-        let answer = self.asking.ask(node, question, ANSWER_TIMEOUT).await.map_err(|error| error.to_string())?;
+        let answer = self
+            .asking
+            .request(node, PeerRequest::Recovery(request), ANSWER_TIMEOUT)
+            .await
+            .map_err(|error| error.to_string())?;
         let reply = RecoveryReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or(OLDER)?;
         if reply.error.is_empty() { Ok(reply) } else { Err(reply.error) }
     }
@@ -125,7 +126,8 @@ impl Inner {
     async fn restart_metadata(&self, term: u64) -> Result<(), String> {
         let changes =
             self.members.record_command().into_iter().chain([ClusterCommand::MetadataRestarted(self.identity.node)]);
-        let commands = [Command::adopt_format_4()].into_iter().chain(changes.map(Command::Cluster));
+        let commands =
+            [Command::adopt(Capability::ForcedRecovery.format())].into_iter().chain(changes.map(Command::Cluster));
         let chunks: Vec<Bytes> = commands.map(|command| self.meta.unawaited(&command)).collect();
         self.meta_group.get().ok_or("it is starting")?.restart_alone(term, &chunks).await
     }

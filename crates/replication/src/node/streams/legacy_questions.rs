@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use capabilities::Capability;
 use proto::generated::peer::{self as p, message::Kind};
 use queue::{GroupMember, Mark, StreamFacts, StreamQuestion};
 use telemetry::TaskKind;
@@ -9,7 +10,7 @@ use tokio::time::sleep;
 use types::{ConsumerKey, GroupId, NodeId, QueueId, SessionId};
 
 use super::{Inner, PAUSE, remote};
-use crate::{features::Features, peers::wire};
+use crate::peers::wire;
 
 impl Inner {
     /// Asks until a leader answers. No mark is told, and so none is made, while a member has an older version.
@@ -29,7 +30,7 @@ impl Inner {
     }
 
     async fn try_ask(&self, group: GroupId, queue: QueueId, question: &StreamQuestion) -> Option<StreamFacts> {
-        if matches!(question, StreamQuestion::Mark(_)) && self.older(Features::MARKS).is_some() {
+        if matches!(question, StreamQuestion::Mark(_)) && self.require(Capability::StreamMarks).is_err() {
             return None;
         }
         let leader = self.client(group).known_leader()?;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use capabilities::Capability;
 use proto::{
     generated::peer::{self as p, message::Kind},
     stream_query::{decode_answer, decode_query, encode_answer, encode_query},
@@ -13,7 +14,6 @@ use types::{GroupId, NodeId, QueueId};
 
 use super::{Inner, PAUSE, WAIT_TIMEOUT, replica::Replica};
 use crate::{
-    features::Features,
     peers::wire,
     queues::shard::{Lookup, ShardMachine},
 };
@@ -45,9 +45,9 @@ impl Inner {
         if !self.liveness.is_up(leader) {
             return None;
         }
-        if !self.liveness.understands(leader, Features::STREAM_FORMAT) {
+        if !self.liveness.understands(leader, Capability::StreamQueries) {
             // Only operators send queries before the switch, and they can do with a replica that lags.
-            let replica = self.replica(group).filter(|_| !self.meta.read().has_stream_format())?;
+            let replica = self.replica(group).filter(|_| !self.meta.read().has(Capability::StreamMachine))?;
             return Some(replica.group.machine.lock().queues().query_stream(id, query));
         }
         let ask = |number| {

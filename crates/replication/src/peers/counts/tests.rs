@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     api::Counts as _,
     environment::Environment,
-    features::Features,
+    peers::announcement::Announcement,
     peers::{Down, Local},
 };
 
@@ -12,7 +12,7 @@ const HERE: NodeId = NodeId(1);
 const THERE: NodeId = NodeId(2);
 
 fn counts() -> (Counts, Arc<Liveness>) {
-    let local = Local { cluster_id: Bytes::from_static(b"c"), node: HERE, boot: 1 };
+    let local = Local { cluster_id: Bytes::from_static(b"c"), node: HERE, boot: 1, hold: crate::Hold::None };
     let liveness = Arc::new(Liveness::default());
     (
         Counts::new(
@@ -37,7 +37,7 @@ fn counts_of_nodes_that_are_there_are_added_up() {
     counts.add(b"a", -1);
     counts.heard(THERE, said(true, &[("a", 5), ("b", 1)]));
     assert_eq!((counts.total(b"a"), counts.total(b"b")), (1, 0), "the other is not there");
-    liveness.up(THERE, 1, Features::OWN);
+    liveness.up(THERE, 1, Announcement::default());
     assert_eq!((counts.total(b"a"), counts.total(b"b")), (6, 1));
     counts.heard(THERE, said(false, &[("a", 0)]));
     assert_eq!((counts.total(b"a"), counts.total(b"b")), (1, 1));

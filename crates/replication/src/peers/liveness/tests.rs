@@ -5,12 +5,16 @@ use super::*;
 const PEER: NodeId = NodeId(2);
 const LONG: Duration = Duration::from_secs(3600);
 
+fn at(level: Level) -> Announcement {
+    Announcement { level, ..Announcement::default() }
+}
+
 #[test]
 fn nothing_is_said_of_a_peer_that_was_never_heard_of() {
     let liveness = Liveness::default();
     assert_eq!(liveness.verdict(PEER, Duration::ZERO), Verdict::Unknown);
     assert!(!liveness.is_up(PEER));
-    liveness.seen(PEER, 7, Features::OWN);
+    liveness.seen(PEER, 7, at(Level::OWN));
     assert!(!liveness.is_up(PEER), "it dialled in, but the way to it is not up");
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Unknown);
 }
@@ -18,33 +22,33 @@ fn nothing_is_said_of_a_peer_that_was_never_heard_of() {
 #[test]
 fn a_peer_that_is_up_is_here_in_its_latest_incarnation() {
     let liveness = Liveness::default();
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Here { boot: 7 });
-    liveness.seen(PEER, 9, Features::OWN);
-    liveness.up(PEER, 8, Features::OWN);
+    liveness.seen(PEER, 9, at(Level::OWN));
+    liveness.up(PEER, 8, at(Level::OWN));
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Here { boot: 9 }, "incarnations do not go back");
 }
 
 #[test]
 fn a_peer_that_refuses_is_gone_at_once_and_is_here_again_when_it_is_up() {
     let liveness = Liveness::default();
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     assert!(liveness.down(PEER, Down::Refused));
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Gone);
-    liveness.up(PEER, 8, Features::OWN);
+    liveness.up(PEER, 8, at(Level::OWN));
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Here { boot: 8 });
 }
 
 #[test]
 fn a_peer_that_is_known_to_be_gone_stays_so_until_it_speaks() {
     let liveness = Liveness::default();
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     liveness.down(PEER, Down::Refused);
     // Its machine goes, too, or another listens at its address.
     liveness.down(PEER, Down::Unreachable);
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Gone);
     for boot in [7, 8] {
-        liveness.seen(PEER, boot, Features::OWN);
+        liveness.seen(PEER, boot, at(Level::OWN));
         assert_eq!(liveness.verdict(PEER, LONG), Verdict::Unknown, "it is there, and can be reached soon");
         liveness.down(PEER, Down::Refused);
         assert_eq!(liveness.verdict(PEER, LONG), Verdict::Gone);
@@ -54,8 +58,8 @@ fn a_peer_that_is_known_to_be_gone_stays_so_until_it_speaks() {
 #[test]
 fn a_peer_that_does_not_listen_is_there_while_it_has_a_stream_open() {
     let liveness = Liveness::default();
-    liveness.up(PEER, 7, Features::OWN);
-    liveness.seen(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
+    liveness.seen(PEER, 7, at(Level::OWN));
     (0..2).for_each(|_| liveness.stream_opened(PEER, 7));
     liveness.down(PEER, Down::Refused);
     liveness.stream_closed(PEER, 7);
@@ -65,7 +69,7 @@ fn a_peer_that_does_not_listen_is_there_while_it_has_a_stream_open() {
     liveness.down(PEER, Down::Refused);
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Gone);
     // What an earlier incarnation leaves behind says nothing of the next.
-    liveness.up(PEER, 8, Features::OWN);
+    liveness.up(PEER, 8, at(Level::OWN));
     liveness.stream_opened(PEER, 7);
     liveness.down(PEER, Down::Refused);
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Gone);
@@ -83,20 +87,20 @@ fn a_peer_that_was_never_heard_of_may_live_at_another_address() {
 #[tokio::test(start_paused = true)]
 async fn a_peer_is_unreachable_from_the_first_failure_until_its_link_is_up() {
     let liveness = Liveness::default();
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     tokio::time::advance(LONG).await;
     liveness.down(PEER, Down::Unreachable);
     tokio::time::advance(LONG).await;
     liveness.down(PEER, Down::Unreachable);
     assert_eq!(liveness.unreachable_for(PEER), Some(LONG));
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     assert_eq!(liveness.unreachable_for(PEER), None);
 }
 
 #[test]
 fn a_peer_out_of_reach_is_gone_after_the_grace() {
     let liveness = Liveness::default();
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     liveness.down(PEER, Down::Unreachable);
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Unknown);
     let start = Instant::now();
@@ -110,22 +114,22 @@ fn a_peer_out_of_reach_is_gone_after_the_grace() {
 fn only_a_change_is_news() {
     let liveness = Liveness::default();
     assert!(!liveness.down(PEER, Down::Unreachable), "it was not up");
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     assert!(liveness.down(PEER, Down::Unreachable));
     assert!(!liveness.down(PEER, Down::Unreachable));
     assert!(liveness.down(PEER, Down::Refused), "now it is known to be gone");
     assert!(!liveness.down(PEER, Down::Refused));
-    assert!(liveness.up(PEER, 8, Features::OWN), "it was");
-    assert!(!liveness.up(PEER, 8, Features::OWN));
+    assert!(liveness.up(PEER, 8, at(Level::OWN)), "it was");
+    assert!(!liveness.up(PEER, 8, at(Level::OWN)));
 }
 
 #[tokio::test]
 async fn whoever_waits_is_woken_by_a_change() {
     let liveness = Liveness::default();
     let changes: [fn(&Liveness); 3] = [
-        |liveness| assert!(!liveness.up(PEER, 1, Features::OWN)),
+        |liveness| assert!(!liveness.up(PEER, 1, at(Level::OWN))),
         |liveness| assert!(liveness.down(PEER, Down::Refused)),
-        |liveness| liveness.seen(PEER, 2, Features::OWN),
+        |liveness| liveness.seen(PEER, 2, at(Level::OWN)),
     ];
     for change in changes {
         let woken = tokio::time::timeout(Duration::from_secs(30), async {
@@ -139,43 +143,43 @@ async fn whoever_waits_is_woken_by_a_change() {
 fn a_peer_is_silent_since_it_was_heard_from_last_and_one_that_was_never_heard_since_the_start() {
     let liveness = Liveness::default();
     let never = liveness.silent_for(PEER);
-    liveness.up(PEER, 7, Features::OWN);
+    liveness.up(PEER, 7, at(Level::OWN));
     assert_eq!(liveness.silent_for(PEER), Duration::ZERO);
     liveness.down(PEER, Down::Unreachable);
     assert!(liveness.silent_for(PEER) < LONG);
     assert!(liveness.silent_for(NodeId(3)) >= never, "since the start");
     // It cannot be reached, and yet it is there.
     let before = Instant::now();
-    liveness.seen(PEER, 7, Features::OWN);
+    liveness.seen(PEER, 7, at(Level::OWN));
     assert!(liveness.silent_for(PEER) <= before.elapsed());
 }
 
 #[test]
 fn a_peer_of_an_older_version_is_older_until_it_is_upgraded() {
     let liveness = Liveness::default();
-    let (old, new) = (Features(0), Features(1));
+    let (old, new) = (Level::new(0), Level::new(1));
     assert!(!liveness.is_older(PEER, new, LONG), "nobody has heard of it");
-    liveness.up(PEER, 7, old);
+    liveness.up(PEER, 7, at(old));
     assert!(liveness.is_older(PEER, new, LONG) && !liveness.is_older(PEER, old, LONG));
     liveness.down(PEER, Down::Refused);
     assert!(liveness.is_older(PEER, new, LONG), "it may come back as it was");
     assert!(!liveness.is_older(PEER, new, Duration::ZERO), "it has been silent for too long");
-    liveness.seen(PEER, 8, new);
-    liveness.seen(PEER, 7, old);
+    liveness.seen(PEER, 8, at(new));
+    liveness.seen(PEER, 7, at(old));
     assert!(!liveness.is_older(PEER, new, LONG), "an earlier incarnation says nothing any more");
 }
 
 #[test]
 fn after_a_founding_a_peer_counts_as_older_until_it_reports_its_level() {
     let liveness = Liveness::default();
-    let is_older = |timeout| liveness.is_older(PEER, Features::ARGON2ID, timeout);
+    let is_older = |timeout| liveness.is_older(PEER, Level::new(3), timeout);
     assert!(!is_older(LONG) && !liveness.awaits_level(PEER, LONG), "in an existing cluster it may be gone for good");
     liveness.set_founding();
     liveness.down(PEER, Down::Refused);
     assert!(is_older(LONG) && liveness.awaits_level(PEER, LONG), "it is still opening its groups");
     assert!(!is_older(Duration::ZERO) && !liveness.awaits_level(PEER, Duration::ZERO));
-    liveness.seen(PEER, 7, Features::MEMBERS);
+    liveness.seen(PEER, 7, at(Level::new(1)));
     assert!(is_older(LONG) && !liveness.awaits_level(PEER, LONG));
-    liveness.seen(PEER, 8, Features::OWN);
+    liveness.seen(PEER, 8, at(Level::OWN));
     assert!(!is_older(LONG));
 }

@@ -6,8 +6,7 @@ use futures_util::stream;
 use openraft::{
     impls::EmptyNode,
     raft::{
-        AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-        VoteResponse,
+        AppendEntriesRequest, AppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
 use parking_lot::Mutex;
@@ -37,11 +36,11 @@ impl Port for Group {
     fn stream_append(
         self: Arc<Self>,
         _: ReceiverStream<AppendEntriesRequest<C>>,
-    ) -> Pin<Box<dyn Stream<Item = Option<StreamAppendResult<C>>> + Send>> {
+    ) -> Pin<Box<dyn Stream<Item = Option<AppendResult<C>>> + Send>> {
         Box::pin(stream::empty())
     }
 
-    fn heartbeat(self: Arc<Self>, _: AppendEntriesRequest<C>) -> BoxFuture<Option<StreamAppendResult<C>>> {
+    fn heartbeat(self: Arc<Self>, _: AppendEntriesRequest<C>) -> BoxFuture<Option<AppendResult<C>>> {
         Box::pin(async { None })
     }
 
@@ -51,7 +50,11 @@ impl Port for Group {
 
     fn snapshot_part(&self, _: u64) {}
 
-    fn vote(self: Arc<Self>, _: VoteRequest<C>, _: bool) -> BoxFuture<Option<VoteResponse<C>>> {
+    fn vote(
+        self: Arc<Self>,
+        _: VoteRequest<C>,
+        _: crate::peers::server::VoteKind,
+    ) -> BoxFuture<Option<VoteResponse<C>>> {
         Box::pin(async { None })
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use capabilities::Capability;
 use queue::Command;
 use types::QueueId;
 
@@ -84,7 +85,7 @@ impl Repairer {
 
     /// Returns the term in which this replica leads, if the cluster knows the commands for lost messages.
     fn term_for_proposals(&self) -> Option<u64> {
-        self.group.batcher.leading().filter(|_| self.meta.read().has_format_4())
+        self.group.batcher.leading().filter(|_| self.meta.read().has(Capability::LostMessages))
     }
 
     fn propose(&self, term: u64, entries: Entries, command: fn(QueueId, Vec<u64>) -> Command) {

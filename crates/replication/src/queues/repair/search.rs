@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use capabilities::Capability;
 use proto::generated::peer::{BodiesReply, BodyCopy, body_copy::State};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
@@ -9,7 +10,6 @@ use types::{Blob, NodeId};
 
 use super::{BYTES_MAX, Repairer};
 use crate::{
-    features::Features,
     peers::{health, wire},
     queues::trim::LiveSlots,
     raft_types::LeaderId,
@@ -144,7 +144,7 @@ impl<'a> Search<'a> {
     /// Offers the leadership to a node of an older version if a consumer waits. It supplies no bodies, but can deliver them.
     async fn hand_over_to_older(&self, peers: &[NodeId]) {
         let Repairer { group, liveness, .. } = self.repairer;
-        let is_older = |peer: &&NodeId| liveness.is_up(**peer) && !liveness.understands(**peer, Features::REPAIR);
+        let is_older = |peer: &&NodeId| liveness.is_up(**peer) && !liveness.understands(**peer, Capability::BodyRepair);
         let is_awaited = self.open.keys().any(|index| group.bodies.faults().is_requested(*index));
         let heir =
             peers.iter().filter(is_older).find(|peer| group.voters().contains(peer) && group.is_caught_up(**peer));
@@ -160,7 +160,7 @@ impl Repairer {
         let Repairer { group, asking, liveness, .. } = self;
         let is_responsive =
             || group.health.silent_for(peer) < health::ROUND * SILENT_ROUNDS && !group.health.is_peer_stalled(peer);
-        if !is_responsive() || !liveness.understands(peer, Features::REPAIR) {
+        if !is_responsive() || !liveness.understands(peer, Capability::BodyRepair) {
             return None;
         }
         let counts = 1..=indexes.len();

@@ -1,0 +1,55 @@
+//! Switches the cluster to the latest data format as soon as all members read it, unless the upgrade is held (ADR 0012).
+
+use std::time::Duration;
+
+use replication::{Hold, Metadata, Replication};
+use telemetry::{Shutdown, task::TaskKind};
+use tokio::time::{Instant, sleep};
+
+use crate::config::Config;
+
+/// The time between two attempts: while the first clients may be waiting, and afterwards.
+const INTERVAL_AT_START: Duration = Duration::from_millis(10);
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The time from the start for which the first interval applies.
+const START: Duration = Duration::from_secs(5);
+
+/// Returns how the settings hold an upgrade.
+pub(crate) fn hold(config: &Config) -> Hold {
+    if config.cluster.hold_upgrade {
+        Hold::Cluster
+    } else if !config.senders.record {
+        Hold::Node
+    } else {
+        Hold::None
+    }
+}
+
+/// Starts the task that switches the format. In a new cluster it waits for the switch, so that the first clients find all features.
+pub(crate) async fn start(config: &Config, replication: &Replication, root: &Shutdown) {
+    if hold(config) != Hold::None {
+        if !replication.upgrade_status().is_complete() {
+            tracing::warn!(
+                "cluster.hold_upgrade or senders.record holds the upgrade; `quorate ctl upgrade finish` finishes it"
+            );
+        }
+        return;
+    }
+    let begin = Instant::now();
+    let (own, root) = (replication.clone(), root.clone());
+    telemetry::spawn(TaskKind::Background, "upgrade", async move {
+        let advancing = async {
+            while !own.advance_upgrade().await {
+                sleep(if begin.elapsed() < START { INTERVAL_AT_START } else { INTERVAL }).await;
+            }
+        };
+        tokio::select! {
+            () = advancing => {}
+            () = root.triggered() => {}
+        }
+    });
+    let is_new = replication.read().queues().next().is_none();
+    while is_new && replication.upgrade_status().is_switch_due() && begin.elapsed() < START {
+        sleep(INTERVAL_AT_START).await;
+    }
+}

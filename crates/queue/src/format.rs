@@ -1,0 +1,98 @@
+//! The group's data format. Each group follows the cluster's switch at one index of its own log (ADR 0012).
+
+use capabilities::{Capability, DataFormat};
+
+use crate::{Command, Machine, Outcome, Reply};
+
+/// The formats that change anything for a group, the latest first, each with the command that switches to it.
+const SWITCHES: [(DataFormat, Command); 2] =
+    [(DataFormat::V4, Command::AdoptFormat4), (DataFormat::V3, Command::AdoptStreamFormat)];
+
+/// The latest format that changes anything for a group.
+pub const GROUP_FORMAT_LATEST: DataFormat = DataFormat::V4;
+
+impl Machine {
+    /// Returns whether the group's format has a capability.
+    #[inline]
+    pub fn has(&self, capability: Capability) -> bool {
+        self.format.has(capability)
+    }
+
+    /// Returns the command with which the group follows a cluster of this format; `None` if it needs none.
+    pub fn command_to_follow(&self, cluster: DataFormat) -> Option<Command> {
+        let (format, command) = SWITCHES.into_iter().find(|(format, _)| cluster.includes(*format))?;
+        (!self.format.includes(format)).then_some(command)
+    }
+
+    /// Applies one of the commands of [`Machine::command_to_follow`].
+    pub(crate) fn switch(&mut self, command: &Command, out: &mut Outcome) -> Reply {
+        let (format, _) = SWITCHES.into_iter().find(|(_, switch)| switch == command).expect("the command is a switch");
+        self.raise_format(format, out);
+        Reply::Done
+    }
+
+    /// Switches to the first format with this capability, for a command that relies on it. Only a node that knows of the
+    /// cluster's switch proposes such a command, and it may come before the group's leader has followed.
+    pub(crate) fn adopt(&mut self, capability: Capability, out: &mut Outcome) {
+        if !self.has(capability) {
+            self.raise_format(capability.format(), out);
+        }
+    }
+
+    fn raise_format(&mut self, format: DataFormat, out: &mut Outcome) {
+        let before = self.format;
+        self.format = before.at_least(format);
+        let is_new = |capability| format.has(capability) && !before.has(capability);
+        if is_new(Capability::StreamMachine) {
+            self.migrate_streams(out);
+        }
+        if is_new(Capability::OwnRowsInMoves) {
+            self.track_offers();
+        }
+    }
+
+    /// Returns whether the group has adopted data format 3.
+    #[deprecated(note = "use `has`")]
+    pub fn has_stream_format(&self) -> bool {
+        self.format.includes(DataFormat::V3)
+    }
+
+    /// Returns whether the group has adopted data format 4.
+    #[deprecated(note = "use `has`")]
+    pub fn has_format_4(&self) -> bool {
+        self.format.includes(DataFormat::V4)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_follows_each_format_of_the_cluster_with_at_most_one_command() {
+        let commands = DataFormat::ALL.map(|cluster| Machine::new().command_to_follow(cluster));
+        let (three, four) = (Some(Command::AdoptStreamFormat), Some(Command::AdoptFormat4));
+        assert_eq!(commands, [None, None, three, four.clone(), four]);
+        for cluster in DataFormat::ALL {
+            let mut machine = Machine::new();
+            if let Some(command) = machine.command_to_follow(cluster) {
+                machine.switch(&command, &mut Outcome::default());
+            }
+            assert_eq!(machine.command_to_follow(cluster), None, "format {cluster}");
+        }
+        assert_eq!(SWITCHES[0].0, GROUP_FORMAT_LATEST);
+    }
+
+    #[test]
+    fn the_format_survives_a_snapshot_and_never_falls() {
+        let mut machine = Machine::new();
+        for (command, format) in [
+            (Command::AdoptStreamFormat, DataFormat::V3),
+            (Command::AdoptFormat4, DataFormat::V4),
+            (Command::AdoptStreamFormat, DataFormat::V4),
+        ] {
+            machine.switch(&command, &mut Outcome::default());
+            assert_eq!(Machine::restore(machine.snapshot()).unwrap().format, format);
+        }
+    }
+}

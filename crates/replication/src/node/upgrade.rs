@@ -1,0 +1,226 @@
+//! Holds, reports and finishes the upgrade of a cluster (ADR 0012).
+//!
+//! Once all members read a newer data format, any of them switches the cluster to it, unless the upgrade is held: by the
+//! metadata, or by the [settings](Hold) that the members announce.
+
+use capabilities::{Capability, DataFormat, Level};
+use metadata::{ClusterCommand, Command};
+use types::NodeId;
+
+use super::{ClusterError, Replication};
+use crate::{config::Hold, peers::announcement::Announcement};
+
+/// The upgrade of a cluster, as one node sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UpgradeStatus {
+    /// The cluster's data format.
+    pub format: DataFormat,
+    /// Whether the metadata has a hold.
+    pub has_stored_hold: bool,
+    /// All members.
+    pub members: Vec<MemberVersion>,
+}
+
+/// What a member has last announced.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberVersion {
+    /// Its id.
+    pub node: NodeId,
+    /// Its name.
+    pub name: String,
+    /// Whether this node can reach it.
+    pub is_up: bool,
+    /// Its feature level; `None` if this node has not heard from it since its own start.
+    pub level: Option<Level>,
+    /// Its version; the releases up to 0.4.0 announce none.
+    pub release: Option<String>,
+    /// The hold in its settings; the releases up to 0.4.0 announce none.
+    pub hold: Hold,
+}
+
+impl UpgradeStatus {
+    /// Returns whether the cluster keeps its data format until an operator finishes the upgrade.
+    pub fn is_held(&self) -> bool {
+        self.has_stored_hold
+            || self.members.iter().any(|member| member.hold == Hold::Cluster)
+            || self.members.iter().all(|member| member.hold != Hold::None)
+    }
+
+    /// Returns whether the cluster has the newest format that any member is known to read.
+    pub fn is_complete(&self) -> bool {
+        self.format.level().includes(self.highest_level())
+    }
+
+    /// Says what the switch to that format waits for, apart from a hold; `None` if nothing, or if no switch is due.
+    pub fn obstacle(&self) -> Option<String> {
+        if self.is_complete() {
+            return None;
+        }
+        let highest = self.highest_level();
+        let is_older = |member: &&MemberVersion| member.level.is_some_and(|level| !level.includes(highest));
+        if let Some(member) = self.members.iter().filter(|member| member.is_up).find(is_older) {
+            return Some(format!("node {} runs an older version: upgrade it first", member.name));
+        }
+        let down = self.members.iter().find(|member| !member.is_up)?;
+        Some(format!("node {} is down: start or remove it first", down.name))
+    }
+
+    /// Returns whether the nodes are about to switch the format, as far as the members' announcements tell. Just after a
+    /// founding, a member has announced itself before the link to it is up.
+    pub fn is_switch_due(&self) -> bool {
+        let highest = self.highest_level();
+        let is_ready = |member: &MemberVersion| member.level.is_some_and(|level| level.includes(highest));
+        !self.is_complete() && !self.is_held() && self.members.iter().all(is_ready)
+    }
+
+    fn highest_level(&self) -> Level {
+        let levels = self.members.iter().filter_map(|member| member.level);
+        levels.fold(Level::default(), |highest, level| if highest.includes(level) { highest } else { level })
+    }
+
+    /// Returns the newest format to which a command can switch the cluster now. A member that is down prevents that
+    /// whatever it has announced, since it may be on its way to an older version.
+    fn next_format(&self) -> Option<DataFormat> {
+        let is_read_by_all = |format: &DataFormat| {
+            let reads = |level: Level| level.includes(format.level());
+            self.members.iter().all(|member| member.is_up && member.level.is_some_and(reads))
+        };
+        let newest = DataFormat::flags().map(|(format, ..)| format).rfind(is_read_by_all)?;
+        (!self.format.includes(newest)).then_some(newest)
+    }
+}
+
+impl Replication {
+    /// Returns the state of the upgrade.
+    pub fn upgrade_status(&self) -> UpgradeStatus {
+        let inner = &self.0;
+        let version = |node: NodeId| {
+            let is_own = node == inner.identity.node;
+            // In this order, since a link comes up together with the announcement of its incarnation.
+            let is_up = is_own || inner.liveness.is_up(node);
+            let announced =
+                if is_own { Some(Announcement::own(inner.peers.local().hold)) } else { inner.liveness.announced(node) };
+            let level = announced.as_ref().map(|announced| announced.level);
+            let Announcement { release, hold, .. } = announced.unwrap_or_default();
+            let release = (!release.is_empty()).then(|| release.to_string_lossy());
+            MemberVersion { node, name: inner.members.name(node), is_up, level, release, hold }
+        };
+        let members = inner.members.nodes().into_iter().map(version).collect();
+        let metadata = inner.meta.read();
+        UpgradeStatus { format: metadata.data_format(), has_stored_hold: metadata.is_upgrade_held(), members }
+    }
+
+    /// Switches the cluster to the newest data format that all members read, unless the upgrade is held. Returns whether
+    /// this node has nothing more to do while it runs.
+    pub async fn advance_upgrade(&self) -> bool {
+        if self.0.peers.local().hold != Hold::None {
+            return true;
+        }
+        let status = self.upgrade_status();
+        if !status.is_held()
+            && let Some(format) = status.next_format()
+        {
+            self.adopt(format).await;
+        }
+        self.0.meta.read().data_format() == DataFormat::LATEST
+    }
+
+    /// Keeps the cluster at its data format until [`Replication::finish_upgrade`], whatever the settings of its members say.
+    ///
+    /// # Errors
+    /// When the cluster's format cannot store a hold, or no majority answers.
+    pub async fn hold_upgrade(&self) -> Result<(), ClusterError> {
+        if !self.0.meta.read().has(Capability::StoredHold) {
+            let format = self.0.meta.read().data_format();
+            return Err(ClusterError::Refused(format!(
+                "data format {format} cannot store a hold: start an upgraded node with QUORATE_CLUSTER_HOLD_UPGRADE=true instead"
+            )));
+        }
+        self.0.change(ClusterCommand::HoldUpgrade(true)).await.map(drop)
+    }
+
+    /// Releases the stored hold, and switches the cluster to the latest data format whatever the settings of its members say.
+    ///
+    /// # Errors
+    /// When a switch is due and a member is down or runs an older version, or when no majority answers.
+    pub async fn finish_upgrade(&self) -> Result<(), ClusterError> {
+        let status = self.upgrade_status();
+        if let Some(obstacle) = status.obstacle() {
+            return Err(ClusterError::Refused(obstacle));
+        }
+        // Also if this node knows of no hold: its metadata may lag.
+        if status.format.has(Capability::StoredHold) {
+            self.0.change(ClusterCommand::HoldUpgrade(false)).await?;
+        }
+        if let Some(format) = status.next_format()
+            && let Command::Cluster(switch) = Command::adopt(format)
+        {
+            self.0.change(switch).await?;
+            self.0.mark_data_format().await;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LAST: Level = DataFormat::V4.level();
+
+    fn cluster(format: DataFormat, members: [(Level, Hold); 3]) -> UpgradeStatus {
+        let member = |(number, (level, hold))| MemberVersion {
+            node: NodeId(number),
+            name: format!("n{number}"),
+            is_up: true,
+            level: Some(level),
+            release: None,
+            hold,
+        };
+        UpgradeStatus { format, has_stored_hold: false, members: (1..).zip(members).map(member).collect() }
+    }
+
+    #[test]
+    fn the_oldest_member_decides_the_next_format() {
+        let mixed = [(Level::OWN, Hold::None), (LAST, Hold::None), (Level::OWN, Hold::None)];
+        assert_eq!(cluster(DataFormat::V3, mixed).next_format(), Some(DataFormat::V4));
+        let waiting = cluster(DataFormat::V4, mixed);
+        assert_eq!(waiting.next_format(), None);
+        assert_eq!(waiting.obstacle().unwrap(), "node n2 runs an older version: upgrade it first");
+
+        let upgraded = cluster(DataFormat::V1, [(Level::OWN, Hold::None); 3]);
+        assert_eq!((upgraded.next_format(), upgraded.obstacle()), (Some(DataFormat::LATEST), None));
+    }
+
+    #[test]
+    fn a_member_that_is_down_delays_a_switch_but_no_finished_upgrade() {
+        for level in [None, Some(Level::OWN)] {
+            let mut status = cluster(DataFormat::V4, [(Level::OWN, Hold::None); 3]);
+            status.members[2] = MemberVersion { is_up: false, level, ..status.members[2].clone() };
+            assert_eq!(status.next_format(), None);
+            assert_eq!(status.obstacle().unwrap(), "node n3 is down: start or remove it first");
+            status.format = DataFormat::LATEST;
+            assert!(status.is_complete() && status.obstacle().is_none());
+        }
+    }
+
+    #[test]
+    fn a_member_of_a_later_version_begins_the_next_upgrade() {
+        let next = Level::new(Level::OWN.number() + 1);
+        let status = cluster(DataFormat::LATEST, [(Level::OWN, Hold::None), (next, Hold::None), (next, Hold::None)]);
+        assert!(!status.is_complete() && status.next_format().is_none());
+        assert_eq!(status.obstacle().unwrap(), "node n1 runs an older version: upgrade it first");
+    }
+
+    #[test]
+    fn one_member_holds_the_cluster_unless_its_hold_is_only_its_own() {
+        let is_held = |holds: [Hold; 3]| cluster(DataFormat::V4, holds.map(|hold| (Level::OWN, hold))).is_held();
+        assert!(!is_held([Hold::None; 3]));
+        assert!(is_held([Hold::None, Hold::Cluster, Hold::None]));
+        assert!(!is_held([Hold::Node, Hold::Node, Hold::None]));
+        assert!(is_held([Hold::Node; 3]));
+        assert!(
+            UpgradeStatus { has_stored_hold: true, ..cluster(DataFormat::V5, [(Level::OWN, Hold::None); 3]) }.is_held()
+        );
+    }
+}
