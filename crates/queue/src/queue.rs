@@ -29,13 +29,13 @@ use std::{
 };
 
 use capabilities::{Capability, DataFormat};
-use stream::Index;
 use types::{ConsumerKey, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::{
     CancelReason, Cancelled, ConsumerOptions, DeadLetterStats, DeadLetters, DeathReason, Delivery, EndReason, Overflow,
     QueueConfig, QueueStats, Reference,
     consumers::{Consumer, Consumers},
+    index::DeliveryIndex,
     keyed::Keyed,
     lanes::Lanes,
     leases::Leases,
@@ -54,7 +54,7 @@ pub(crate) struct Queue {
     /// Ready messages.
     pub(crate) lanes: Lanes,
     /// The messages of a stream of data format 2, which has no ready ones; `None` before the first.
-    pub(crate) stream: Option<Box<Index>>,
+    pub(crate) stream: Option<Box<stream::Index>>,
     /// The position that the next message gets.
     pub(crate) next_position: u64,
     /// Messages that may not be delivered yet; `None` when there are none.
@@ -72,7 +72,7 @@ pub(crate) struct Queue {
     /// `None` while no attached consumer has declined a message.
     pub(crate) declined: Option<Box<declined::Declined>>,
     /// `None` without groups and selectors. With it, `lanes` only has the messages that wait for their labels.
-    pub(crate) index: Option<Box<crate::index::Index>>,
+    pub(crate) index: Option<Box<DeliveryIndex>>,
     /// The held messages that were delayed, by position: when each is due, and whether it was never ready.
     #[expect(clippy::box_collection, reason = "most queues have none, and their size counts")]
     pub(crate) taken_early: Option<Box<BTreeMap<u64, (Timestamp, bool)>>>,
@@ -205,7 +205,7 @@ impl Queue {
         if before.is_paused
             && let Some(index) = &mut self.index
         {
-            index.set_all_pending(true);
+            index.mark_all_pending();
         }
         let kind = |config: &QueueConfig| config.deduplication.as_ref().map(std::mem::discriminant);
         if kind(&before) != kind(config) {
@@ -263,7 +263,7 @@ impl Queue {
         if let Some(index) = &self.index {
             return index.has_pending()
                 || self.consumers.has_ring_changes()
-                || index.is_held_up != index.would_overtake(&self.lanes);
+                || index.waits_for_labels != index.would_overtake(&self.lanes);
         }
         let has_match = (self.ready() > 0 && !self.consumers.is_ring_empty()) || self.next_declined().is_some();
         has_match && !self.config.is_paused
@@ -437,7 +437,7 @@ impl Queue {
         QueueStats {
             ready: self.depth(),
             ready_bytes: self.all_lanes().map(Lanes::bytes).sum::<u64>()
-                + self.stream.as_deref().map_or(0, Index::bytes)
+                + self.stream.as_deref().map_or(0, stream::Index::bytes)
                 + self.keyed.as_ref().map_or(0, |keyed| keyed.retention.bytes()),
             unacked: self.unacked,
             unacked_bytes: self.unacked_bytes,

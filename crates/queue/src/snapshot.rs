@@ -50,10 +50,10 @@
 //! early    = tag 44 | position | due | 1 or 0: it was never ready (4)
 //! index    = tag 45 | epoch | round | version | next turn (4), then its
 //! column   = tag 46 | length | definition | number | scanned to | consumers | end | salt
-//! selector = tag 47 | order | node | serial | number | priority, zigzag | turn | 1 or 0 | column | list of terms
-//! line     = tag 48 | id | turn | 1 or 0 | term | 1 or 0: it is draining
-//! labels   = tag 49 | position | priority, + 256 if it is declined | group | list of terms
-//! absent   = tag 50 | position | version | 1 or 0: its group's owner holds it
+//! selector = tag 47 | order | node | serial | number | priority, zigzag | turn | 1 or 0 | column | list of match keys
+//! backlog  = tag 48 | id | turn | 1 or 0 | match key | 1 or 0: it is draining
+//! labels   = tag 49 | position | priority, + 256 if it is declined | group | list of match keys
+//! unready  = tag 50 | position | version | 1 or 0: its group's owner holds it
 //! labelled = tag 51 | message
 //! consumer = tag 4 | place in the ring + 1 or 0 | node | serial | number | flags | prefetch | initial credit | credit
 //!                  | next seq | order (2) | priority, zigzag (2) | 1 or 0 | timeout (2), then its
@@ -151,9 +151,9 @@ const TAG_EARLY: u8 = 44;
 const TAG_INDEX: u8 = 45;
 const TAG_COLUMN: u8 = 46;
 const TAG_SELECTOR: u8 = 47;
-const TAG_LINE: u8 = 48;
+const TAG_GROUP_BACKLOG: u8 = 48;
 const TAG_LABELS: u8 = 49;
-const TAG_ABSENT: u8 = 50;
+const TAG_NOT_READY: u8 = 50;
 const TAG_LABELLED: u8 = 51;
 
 const FLAG_ATTACHED: u64 = 1;

@@ -119,7 +119,7 @@ impl Machine {
     }
 
     /// The size that counts against quotas: the bodies of a queue's messages in all states, [`STORED_OVERHEAD`] for each
-    /// of them and for each deduplication key and indexed value, twice that for each line of a group, and the sessions of
+    /// of them and for each deduplication key and indexed value, twice that for each backlog of a group, and the sessions of
     /// client ids. Unit: bytes.
     pub fn stored_bytes(&self, queue: QueueId) -> u64 {
         let stats = self.stats(queue).unwrap_or_default();
@@ -128,9 +128,9 @@ impl Machine {
         let keyed = self.queues.get(&queue).and_then(|state| state.keyed.as_ref());
         let sessions = keyed.map_or(0, |keyed| keyed.clients.weight());
         let index = self.queues.get(&queue).and_then(|state| state.index.as_ref());
-        let terms = index.map_or(0, |index| index.terms.len());
-        let lines = index.map_or(0, |index| crate::number::count(index.lines.len()));
-        let overhead = (messages + stats.deduplication_keys + terms + 2 * lines) * STORED_OVERHEAD;
+        let match_keys = index.map_or(0, |index| index.match_keys.len());
+        let backlogs = index.map_or(0, |index| crate::number::count(index.group_backlogs.len()));
+        let overhead = (messages + stats.deduplication_keys + match_keys + 2 * backlogs) * STORED_OVERHEAD;
         bodies + overhead + self.prepared_bytes(queue) + crate::number::count(sessions)
     }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use types::Timestamp;
 
-use super::{Index, LOW_BITS, Label, LabelJob, Scan, low_bits};
+use super::{DeliveryIndex, LOW_BITS, Label, LabelJob, Scan, low_bits};
 use crate::{Grouping, held::Taken, lanes::Lanes, machine::NEVER};
 
 /// The most columns of a queue. Each costs an evaluation for every message.
@@ -22,18 +22,18 @@ const JOB_BYTES: u64 = 8 * 1024 * 1024;
 #[derive(Clone, Debug)]
 pub(crate) struct Column {
     pub(crate) definition: Bytes,
-    /// The ready messages below this position have their terms; `u64::MAX` when all have.
+    /// The ready messages below this position have their match keys; `u64::MAX` when all have.
     pub(crate) scanned_to: u64,
     pub(crate) consumers: u64,
     /// When it is dropped; never while it has consumers.
     pub(crate) ends_at: Timestamp,
-    /// Tells its terms from those that a dropped column has left on some messages, which would otherwise overtake the rest.
+    /// Tells its match keys from those that a dropped column has left on some messages, which would otherwise overtake the rest.
     pub(crate) salt: u64,
 }
 
-impl Index {
-    /// Returns the term for a value in a column. Its highest bit tells it from those of owners.
-    pub(super) fn term(&self, column: u8, value: u64) -> u64 {
+impl DeliveryIndex {
+    /// Returns the match key for a value in a column. Its highest bit tells it from those of owners.
+    pub(super) fn match_key(&self, column: u8, value: u64) -> u64 {
         let salt = self.columns.get(&column).map_or(0, |column| column.salt);
         u64::from(column | COLUMNS_MAX) << LOW_BITS | low_bits(value ^ salt)
     }
@@ -67,7 +67,7 @@ impl Index {
         self.columns.values().map(|column| column.ends_at).min().unwrap_or(NEVER)
     }
 
-    /// Drops the idle columns that end by then. Their terms stay with their messages, and match no other column's.
+    /// Drops the idle columns that end by then. Their match keys stay with their messages, and match no other column's.
     pub(crate) fn drop_columns(&mut self, time: Timestamp) {
         self.columns.retain(|_, column| column.ends_at > time || column.ends_at == NEVER);
     }
@@ -86,7 +86,8 @@ impl Index {
         match cursor {
             Some(from) if unlabelled.messages() == 0 || self.round.number % 3 < 2 => {
                 job.columns = self.columns.iter().filter(|(_, column)| column.scanned_to == from).map(define).collect();
-                let end = job.fill(Lanes::in_order([&self.ready], from), |position| self.terms_of(position).count());
+                let end =
+                    job.fill(Lanes::in_order([&self.ready], from), |position| self.match_keys_of(position).count());
                 job.scan = Some(Scan {
                     columns: job.columns.iter().map(|(number, _)| *number).collect(),
                     end,
@@ -102,8 +103,8 @@ impl Index {
         job
     }
 
-    /// Adds the terms that a step of a scan has found.
-    pub(crate) fn scanned(&mut self, scan: &Scan, labels: &[Label]) {
+    /// Adds the match keys that a step of a scan has found.
+    pub(crate) fn apply_scan(&mut self, scan: &Scan, labels: &[Label]) {
         self.version += 1;
         for number in &scan.columns {
             if let Some(column) = self.columns.get_mut(number).filter(|column| column.salt <= scan.turn) {
@@ -111,30 +112,30 @@ impl Index {
             }
         }
         for &Label { position, ref values, .. } in labels {
-            let Some(entry) = self.entry(position) else { continue };
-            if values.is_empty() || self.absent.contains_key(&position) {
+            let Some(labelled) = self.labelled(position) else { continue };
+            if values.is_empty() || self.not_ready.contains_key(&position) {
                 continue;
             }
-            self.unlink(entry, false);
+            self.unschedule(labelled, false);
             for &(column, value) in values {
                 if self.columns.get(&column).is_none_or(|column| column.salt > scan.turn) {
                     continue;
                 }
-                let new = self.term(column, value);
-                let of_dropped_column = self.terms_of(position).find(|old| old >> LOW_BITS == new >> LOW_BITS);
+                let new = self.match_key(column, value);
+                let of_dropped_column = self.match_keys_of(position).find(|old| old >> LOW_BITS == new >> LOW_BITS);
                 if let Some(old) = of_dropped_column {
-                    self.terms.remove((position, old));
+                    self.match_keys.remove((position, old));
                 }
-                self.terms.insert([position, new]);
+                self.match_keys.insert([position, new]);
             }
-            self.link(entry);
+            self.schedule(labelled);
         }
     }
 }
 
 impl LabelJob {
     /// Takes as many messages as a job may have. Returns the position of the next; `u64::MAX` if there is none.
-    fn fill(&mut self, messages: impl Iterator<Item = Taken>, terms_of: impl Fn(u64) -> usize) -> u64 {
+    fn fill(&mut self, messages: impl Iterator<Item = Taken>, match_keys_of: impl Fn(u64) -> usize) -> u64 {
         let mut labels = 0;
         let mut entries = 0;
         let mut bytes = 0;
@@ -143,8 +144,8 @@ impl LabelJob {
             if labels >= JOB_LABELS_MAX || entries > JOB_ENTRIES_MAX || bytes >= JOB_BYTES {
                 return message.position;
             }
-            // A message that gets a new term is offered anew under all that it has.
-            labels += self.columns.len().max(1) + terms_of(message.position);
+            // A message that gets a new match key is offered anew under all that it has.
+            labels += self.columns.len().max(1) + match_keys_of(message.position);
             bytes += u64::from(message.size);
             self.messages.push((message.position, message.message()));
         }

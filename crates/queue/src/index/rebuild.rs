@@ -1,44 +1,48 @@
-//! Derives the lines and offers of an index from its stored state, and checks both.
+//! Derives the backlogs and offers of an index from its stored state, and checks both.
 
 use std::collections::BTreeSet;
 
-use super::{Entry, Index, Line, Offers};
+use super::{DeliveryIndex, GroupBacklog, LabelledMessage, Matcher};
 use crate::{consumers::Consumers, lanes::Lanes, number, queue::Queue, rows::Rows};
 
-impl Index {
-    /// Derives the private fields. No term is pending afterwards.
+impl DeliveryIndex {
+    /// Derives the private fields. No match key is pending afterwards.
     pub(crate) fn rebuild(&mut self, consumers: &Consumers) {
-        self.waiting = Rows::default();
-        self.offers = Offers::default();
-        self.owned.clear();
-        for line in self.lines.values_mut() {
-            *line = Line::new(line.turn, line.term, line.is_draining);
+        self.behind_heads = Rows::default();
+        self.matcher = Matcher::default();
+        self.groups_owned.clear();
+        for backlog in self.group_backlogs.values_mut() {
+            *backlog = GroupBacklog::new(backlog.turn, backlog.match_key, backlog.is_draining);
         }
-        for entry in self.entries.clone().iter().map(Entry::from_row) {
-            match self.absent.get(&entry.position) {
-                Some(absence) if absence.is_owned => self.lines.entry(entry.group).or_default().held += 1,
-                Some(_) if !self.is_in_order(entry) => {}
-                Some(_) | None => self.link(entry),
+        for labelled in self.labelled.clone().iter().map(LabelledMessage::from_row) {
+            match self.not_ready.get(&labelled.position) {
+                Some(state) if state.is_owned => self.group_backlogs.entry(labelled.group).or_default().unacked += 1,
+                Some(_) if !self.is_in_ordered_group(labelled) => {}
+                Some(_) | None => self.schedule(labelled),
             }
         }
-        self.lines.retain(|_, line| !line.is_empty());
-        for owner in self.lines.values().filter(|line| line.held > 0 && !line.is_draining).filter_map(|line| line.term)
+        self.group_backlogs.retain(|_, backlog| !backlog.is_empty());
+        for owner in self
+            .group_backlogs
+            .values()
+            .filter(|backlog| backlog.unacked > 0 && !backlog.is_draining)
+            .filter_map(|backlog| backlog.match_key)
         {
-            *self.owned.entry(owner).or_default() += 1;
+            *self.groups_owned.entry(owner).or_default() += 1;
         }
-        consumers.ring().for_each(|consumer| self.set_taking(consumer.order, true));
-        self.set_all_pending(false);
+        consumers.ring().for_each(|consumer| self.set_has_capacity(consumer.order, true));
+        self.clear_pending();
     }
 
     /// Returns the ready messages, and drops their labels and those of `unlabelled`. Takes time in the number of these messages or
-    /// of the absent ones, whichever is less.
+    /// of the ones that are not ready, whichever is less.
     pub(crate) fn purge(&mut self, unlabelled: &Lanes, consumers: &Consumers) -> Lanes {
         let ready = std::mem::take(&mut self.ready);
-        if ready.messages() + unlabelled.messages() < number::count(self.absent.len()) {
+        if ready.messages() + unlabelled.messages() < number::count(self.not_ready.len()) {
             Lanes::in_order([&ready, unlabelled], 0).for_each(|message| self.forget(message.position));
-            self.set_all_pending(false);
+            self.clear_pending();
         } else {
-            self.absent.retain(|position, _| !unlabelled.has(*position));
+            self.not_ready.retain(|position, _| !unlabelled.has(*position));
             self.forget_ready(consumers);
         }
         ready
@@ -46,11 +50,11 @@ impl Index {
 
     /// Drops the labels of all ready messages, in time that does not depend on their number.
     fn forget_ready(&mut self, consumers: &Consumers) {
-        let entries = std::mem::take(&mut self.entries);
-        let terms = std::mem::take(&mut self.terms);
-        for position in self.absent.keys() {
-            entries.with_first(*position).for_each(|row| _ = self.entries.insert(row));
-            terms.with_first(*position).for_each(|row| _ = self.terms.insert(row));
+        let labelled = std::mem::take(&mut self.labelled);
+        let match_keys = std::mem::take(&mut self.match_keys);
+        for position in self.not_ready.keys() {
+            labelled.with_first(*position).for_each(|row| _ = self.labelled.insert(row));
+            match_keys.with_first(*position).for_each(|row| _ = self.match_keys.insert(row));
         }
         self.rebuild(consumers);
     }
@@ -72,18 +76,18 @@ impl Index {
 
     pub(crate) fn check(&self, queue: &Queue) -> Result<(), String> {
         self.ready.check()?;
-        let present = self.entries.iter().map(|[position, ..]| position).filter(|at| !self.absent.contains_key(at));
+        let present = self.labelled.iter().map(|[position, ..]| position).filter(|at| !self.not_ready.contains_key(at));
         if !present.eq(Lanes::in_order([&self.ready], 0).map(|message| message.position))
-            || self.entries.len() != self.ready.messages() + number::count(self.absent.len())
+            || self.labelled.len() != self.ready.messages() + number::count(self.not_ready.len())
         {
             return Err("the labels are not those of the ready messages".to_owned());
         }
         let unacked: BTreeSet<u64> = queue.unacked_messages().map(|message| message.position).collect();
         let delayed = queue.delayed.iter().flat_map(|delayed| delayed.iter());
         let delayed: BTreeSet<u64> = delayed.map(|(_, message, _)| message.position).collect();
-        for (position, absence) in &self.absent {
+        for (position, state) in &self.not_ready {
             let waits = || delayed.contains(position) || queue.lanes.has(*position);
-            if !unacked.contains(position) && (absence.is_owned || !waits()) {
+            if !unacked.contains(position) && (state.is_owned || !waits()) {
                 return Err("a message that has left is still labelled".to_owned());
             }
         }
@@ -94,7 +98,7 @@ impl Index {
         }
         // Elsewhere only restored machines are checked, whose derived state is new.
         if cfg!(debug_assertions) && !self.equals_rebuilt(&queue.consumers) {
-            return Err("the lines and offers do not follow from the labels".to_owned());
+            return Err("the backlogs and offers do not follow from the labels".to_owned());
         }
         Ok(())
     }
@@ -102,10 +106,10 @@ impl Index {
     fn equals_rebuilt(&self, consumers: &Consumers) -> bool {
         let mut other = self.clone();
         other.rebuild(consumers);
-        self.lines == other.lines
-            && self.owned == other.owned
-            && self.offers.takers == other.offers.takers
-            && self.waiting.iter().eq(other.waiting.iter())
-            && self.offers.rows.iter().eq(other.offers.rows.iter())
+        self.group_backlogs == other.group_backlogs
+            && self.groups_owned == other.groups_owned
+            && self.matcher.ready_consumers == other.matcher.ready_consumers
+            && self.behind_heads.iter().eq(other.behind_heads.iter())
+            && self.matcher.offers.iter().eq(other.matcher.offers.iter())
     }
 }

@@ -56,7 +56,7 @@ impl Queue {
     }
 
     fn take_ready(&mut self, position: u64) -> Option<Taken> {
-        if let Some(message) = self.index.as_mut().and_then(|index| index.set_aside(position)) {
+        if let Some(message) = self.index.as_mut().and_then(|index| index.take_out_of_order(position)) {
             return Some(message);
         }
         let declined = self.declined.iter_mut().flat_map(|declined| declined.waiting.values_mut());

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use types::{ConsumerKey, Timestamp};
 
 use super::{Queue, Work};
-use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector, index::Index};
+use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector, index::DeliveryIndex};
 
 /// The most labels that are dropped one by one. If more messages die at once, the others are labelled anew, which goes in steps.
 const FORGOTTEN_MAX: u64 = 16_384;
@@ -26,7 +26,7 @@ impl Queue {
         let Some(index) = self.index.as_mut().filter(|index| index.round == labels.round) else { return };
         index.round.number += 1;
         if let Some(scan) = &labels.scan {
-            return index.scanned(scan, &labels.messages);
+            return index.apply_scan(scan, &labels.messages);
         }
         for label in &labels.messages {
             // It may have expired, or have been dropped or fetched, since the job was made.
@@ -71,7 +71,7 @@ impl Queue {
         // Any number that the queue gives out only once will do.
         let round = LabelRound { epoch: self.consumers.next_order, number: 0 };
         self.consumers.next_order += 1;
-        let mut index = Box::new(Index::new(round, self.config.grouping.as_deref()));
+        let mut index = Box::new(DeliveryIndex::new(round, self.config.grouping.as_deref()));
         if let Some(old) = self.index.take() {
             self.lanes.absorb(old.ready);
             index.columns = old.columns;
@@ -109,7 +109,7 @@ impl Queue {
         if let Some(index) = &mut self.index
             && let Some(buried) = &mut work.buried
         {
-            if !buried.is_empty() && index.dead_labels() > FORGOTTEN_MAX {
+            if !buried.is_empty() && index.stale_labels() > FORGOTTEN_MAX {
                 self.lanes.absorb(index.unlabel_ready(&self.consumers));
             }
             buried.drain(..).for_each(|position| index.forget(position));
@@ -126,14 +126,14 @@ impl Queue {
         self.forget_buried(work);
         let Some(mut index) = self.index.take() else { return };
         for (consumer, has_capacity) in self.consumers.take_ring_changes() {
-            index.set_taking(consumer, has_capacity);
+            index.set_has_capacity(consumer, has_capacity);
         }
-        let was_held_up = index.is_held_up;
-        index.is_held_up = index.would_overtake(&self.lanes);
-        if self.config.is_paused || index.is_held_up {
-            index.set_all_pending(false);
-        } else if was_held_up {
-            index.set_all_pending(true);
+        let has_waited = index.waits_for_labels;
+        index.waits_for_labels = index.would_overtake(&self.lanes);
+        if self.config.is_paused || index.waits_for_labels {
+            index.clear_pending();
+        } else if has_waited {
+            index.mark_all_pending();
         }
         let none = BTreeSet::new();
         let mut served = Vec::new();

@@ -107,7 +107,7 @@ impl Queue {
         };
         let count = index.ready.take_entries(&is_taken, &mut note) + self.lanes.take_entries(&is_taken, &mut note);
         positions.into_iter().for_each(|position| index.forget(position));
-        index.set_all_pending(true);
+        index.mark_all_pending();
         count
     }
 }

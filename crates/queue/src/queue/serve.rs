@@ -81,7 +81,7 @@ impl Queue {
         if self.config.is_paused {
             return Reply::Empty;
         }
-        if self.index.as_ref().is_some_and(|index| index.is_held_up) {
+        if self.index.as_ref().is_some_and(|index| index.waits_for_labels) {
             return Reply::Unfinished;
         }
         let message = match self.take_labelled(session) {

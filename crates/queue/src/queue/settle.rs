@@ -114,7 +114,7 @@ impl Queue {
         let message = Taken { redelivered, delivery_count, ..*message };
         let is_over_limit = self.config.delivery_limit.is_some_and(|limit| delivery_count > limit);
         if let Some(index) = &mut self.index {
-            index.returned(message.position);
+            index.note_returned(message.position);
         }
         if verdict == Verdict::Withhold {
             self.forget_labels(message.position);

@@ -483,7 +483,7 @@ impl Reader {
         restore_consumers(&mut partial)?;
         if let Some(index) = &mut partial.queue.index {
             index.rebuild(&partial.queue.consumers);
-            index.is_held_up = index.would_overtake(&partial.queue.lanes);
+            index.waits_for_labels = index.would_overtake(&partial.queue.lanes);
             partial.queue.consumers.watch_rings(true);
         }
         self.machine.restore_queue(partial.id, partial.queue);

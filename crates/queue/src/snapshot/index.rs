@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::{
-    TAG_ABSENT, TAG_COLUMN, TAG_INDEX, TAG_LABELLED, TAG_LABELS, TAG_LINE, TAG_SELECTOR, VERSION,
+    TAG_COLUMN, TAG_GROUP_BACKLOG, TAG_INDEX, TAG_LABELLED, TAG_LABELS, TAG_NOT_READY, TAG_SELECTOR, VERSION,
     decode::{message, refer},
     encode::Segments,
     values::{Parsed, Values},
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     LabelRound, Machine,
-    index::{Absence, Column, DECLINED, Index, Line, Subscriber},
+    index::{Column, DECLINED, DeliveryIndex, GroupBacklog, NotReady, Subscriber},
     queue::Queue,
 };
 
@@ -28,20 +28,26 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.consumer(subscriber.key);
         out.values(&[varint::zigzag(subscriber.priority), subscriber.turn]);
         out.values(&subscriber.column.map_or([0, 0], |column| [1, column.into()]));
-        out.list(subscriber.terms.iter().copied(), Segments::word);
+        out.list(subscriber.match_keys.iter().copied(), Segments::word);
     }
-    for (id, line) in &index.lines {
+    for (id, backlog) in &index.group_backlogs {
         out.item(
-            TAG_LINE,
-            &[*id, line.turn, line.term.is_some().into(), line.term.unwrap_or(0), line.is_draining.into()],
+            TAG_GROUP_BACKLOG,
+            &[
+                *id,
+                backlog.turn,
+                backlog.match_key.is_some().into(),
+                backlog.match_key.unwrap_or(0),
+                backlog.is_draining.into(),
+            ],
         );
     }
-    for entry @ [position, ..] in index.entries.iter() {
-        out.item(TAG_LABELS, &entry);
-        out.list(Vec::from_iter(index.terms_of(position)), Segments::word);
+    for labelled @ [position, ..] in index.labelled.iter() {
+        out.item(TAG_LABELS, &labelled);
+        out.list(Vec::from_iter(index.match_keys_of(position)), Segments::word);
     }
-    for (position, absence) in &index.absent {
-        out.item(TAG_ABSENT, &[*position, absence.version, absence.is_owned.into()]);
+    for (position, state) in &index.not_ready {
+        out.item(TAG_NOT_READY, &[*position, state.version, state.is_owned.into()]);
     }
     for message in index.ready.descending().flat_map(|lane| lane.loose.iter()) {
         out.item(TAG_LABELLED, &[]);
@@ -52,7 +58,7 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
 pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine: &mut Machine) -> Parsed<()> {
     if tag == TAG_INDEX {
         let round = LabelRound { epoch: values.value()?, number: values.counter()? };
-        let index = queue.index.insert(Box::new(Index::new(round, queue.config.grouping.as_deref())));
+        let index = queue.index.insert(Box::new(DeliveryIndex::new(round, queue.config.grouping.as_deref())));
         index.version = values.counter()?;
         index.next_turn = values.counter()?;
         return Ok(());
@@ -72,18 +78,23 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine:
             index.columns.insert(number, column).is_none()
         }
         TAG_SELECTOR => index.subscribers.insert(values.counter()?, subscriber(values)?).is_none(),
-        TAG_LINE => {
-            index.lines.insert(values.value()?, Line::new(values.value()?, values.option()?, values.flag()?)).is_none()
-        }
+        TAG_GROUP_BACKLOG => index
+            .group_backlogs
+            .insert(values.value()?, GroupBacklog::new(values.value()?, values.option()?, values.flag()?))
+            .is_none(),
         TAG_LABELS => {
             let position = values.counter()?;
             let priority = Some(values.value()?).filter(|it| *it < 2 * DECLINED).ok_or("a number is too large")?;
-            let is_new = index.entries.insert([position, priority, values.value()?]);
-            is_new && values.list(Values::word)?.into_iter().all(|term| index.terms.insert([position, term]))
+            let is_new = index.labelled.insert([position, priority, values.value()?]);
+            is_new
+                && values
+                    .list(Values::word)?
+                    .into_iter()
+                    .all(|match_key| index.match_keys.insert([position, match_key]))
         }
-        TAG_ABSENT => index
-            .absent
-            .insert(values.value()?, Absence { version: values.value()?, is_owned: values.flag()? })
+        TAG_NOT_READY => index
+            .not_ready
+            .insert(values.value()?, NotReady { version: values.value()?, is_owned: values.flag()? })
             .is_none(),
         _ => {
             let message = message(values, VERSION)?;
@@ -100,6 +111,6 @@ fn subscriber(values: &mut Values<'_>) -> Parsed<Subscriber> {
         priority: varint::unzigzag(values.value()?),
         turn: values.value()?,
         column: values.option()?.map(u8::try_from).transpose().map_err(|_| "a number is too large")?,
-        terms: values.list(Values::word)?,
+        match_keys: values.list(Values::word)?,
     })
 }

@@ -1,0 +1,252 @@
+//! Group backlogs: the messages that wait behind each other, and of which only the first is offered.
+//!
+//! An ordered group is one backlog, by position. In a fair queue any other group has a backlog for each match key, by priority and position,
+//! so that a message that no consumer wants holds up no other.
+//!
+//! A backlog keeps its head itself, and only the messages behind that in rows. While consumers keep up, there are none.
+
+use std::{cmp::Ordering, collections::btree_map};
+
+use super::{
+    DeliveryIndex, LabelledMessage, MATCH_ALL, is_not_ready,
+    matcher::{owner_key, owner_of},
+    rank,
+};
+use crate::{number, rows::Rows};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GroupBacklog {
+    /// In a fair queue, the backlog with the lowest turn is served next.
+    pub(crate) turn: u64,
+    /// The only match key under which its head is offered: its own, or that of the consumer that owns its ordered group.
+    pub(crate) match_key: Option<u64>,
+    /// Set if its owner gets no more, so that it can pass to a consumer without work.
+    pub(crate) is_draining: bool,
+    /// The number of its messages that its owner holds.
+    pub(super) unacked: u32,
+    head: Option<BacklogMessage>,
+    /// How its head is offered, if it is.
+    offer: Option<HeadOffer>,
+}
+
+/// A message in a backlog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct BacklogMessage {
+    position: u64,
+    priority: u8,
+    /// Set if its rank sorts it, and not its position. Storing the order itself would cost each backlog 16 bytes.
+    is_by_priority: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct HeadOffer {
+    rank: u64,
+    /// `None` for all match keys of the message.
+    match_key: Option<u64>,
+}
+
+impl BacklogMessage {
+    /// `sort_key` must be the position or the rank.
+    fn new(position: u64, priority: u8, sort_key: u64) -> Self {
+        BacklogMessage { position, priority, is_by_priority: sort_key != position }
+    }
+
+    fn from_row([_, sort_key, position, priority]: [u64; 4]) -> Self {
+        BacklogMessage::new(position, number::narrow(priority), sort_key)
+    }
+
+    fn to_row(self, backlog: u64) -> [u64; 4] {
+        [backlog, self.sort_key(), self.position, self.priority.into()]
+    }
+
+    /// Returns the number by which its backlog is sorted.
+    fn sort_key(self) -> u64 {
+        if self.is_by_priority { rank(self.priority, self.position) } else { self.position }
+    }
+}
+
+impl GroupBacklog {
+    pub(crate) fn new(turn: u64, match_key: Option<u64>, is_draining: bool) -> Self {
+        GroupBacklog { turn, match_key, is_draining, ..GroupBacklog::default() }
+    }
+
+    /// Returns whether none of its messages waits or is held.
+    pub(super) fn is_empty(&self) -> bool {
+        self.head.is_none() && self.unacked == 0
+    }
+
+    /// Adds a message, unless it is in the backlog already.
+    fn join(&mut self, id: u64, message: BacklogMessage, behind_heads: &mut Rows<4>) {
+        let head = self.head.get_or_insert(message);
+        let behind = match message.sort_key().cmp(&head.sort_key()) {
+            Ordering::Equal => return,
+            Ordering::Less => std::mem::replace(head, message),
+            Ordering::Greater => message,
+        };
+        behind_heads.insert(behind.to_row(id));
+    }
+
+    fn leave(&mut self, id: u64, sort_key: u64, behind_heads: &mut Rows<4>) {
+        if self.head.is_some_and(|head| head.sort_key() == sort_key) {
+            self.head = behind_heads.remove_with_first(id).map(BacklogMessage::from_row);
+        } else {
+            behind_heads.remove((id, sort_key));
+        }
+    }
+
+    /// Returns the position of its head and the offer of that, if there is one.
+    fn offered(&self) -> Option<(u64, HeadOffer)> {
+        Some((self.head?.position, self.offer?))
+    }
+}
+
+impl DeliveryIndex {
+    /// Puts a message into its backlogs, or offers it if it has none.
+    pub(super) fn schedule(&mut self, labelled: LabelledMessage) {
+        let LabelledMessage { position, priority, group, .. } = labelled;
+        if self.is_in_ordered_group(labelled) {
+            return self.join_backlog(group, None, BacklogMessage::new(position, priority, position));
+        }
+        for match_key in Vec::from_iter(self.match_keys_of(position)).into_iter().chain([MATCH_ALL]) {
+            if self.is_fair {
+                self.join_backlog(
+                    fair_backlog_id(labelled, match_key),
+                    Some(match_key),
+                    BacklogMessage::new(position, priority, labelled.rank(position)),
+                );
+            } else {
+                self.matcher.add_offer(match_key, labelled.rank(position), position);
+            }
+        }
+    }
+
+    /// Undoes [`DeliveryIndex::schedule`]. The backlogs of a message that `is_served` have had their turn.
+    pub(super) fn unschedule(&mut self, labelled: LabelledMessage, is_served: bool) {
+        let LabelledMessage { position, group, .. } = labelled;
+        if self.is_in_ordered_group(labelled) {
+            return self.leave_backlog(group, position, is_served);
+        }
+        for match_key in Vec::from_iter(self.match_keys_of(position)).into_iter().chain([MATCH_ALL]) {
+            if self.is_fair {
+                self.leave_backlog(fair_backlog_id(labelled, match_key), labelled.rank(position), is_served);
+            } else {
+                self.matcher.remove_offer(match_key, labelled.rank(position));
+            }
+        }
+    }
+
+    /// Counts a delivery to the owner of an ordered group.
+    pub(super) fn acquire(&mut self, group: u64, consumer: u64) {
+        let competitor_owns = self
+            .idle_competitor(consumer)
+            .map(|competitor| self.groups_owned.get(&owner_key(competitor)).map_or(0, |count| *count));
+        let Some(backlog) = self.group_backlogs.get_mut(&group) else { return };
+        let owns = self.groups_owned.entry(owner_key(consumer)).or_default();
+        *owns += u64::from(backlog.unacked == 0);
+        backlog.unacked += 1;
+        backlog.match_key = Some(owner_key(consumer));
+        // With a large prefetch, the first consumer would otherwise keep all busy groups for ever.
+        if competitor_owns.is_some_and(|count| *owns >= count + 2) {
+            backlog.is_draining = true;
+            *owns -= 1;
+        }
+    }
+
+    /// Undoes [`DeliveryIndex::acquire`].
+    pub(super) fn release(&mut self, group: u64) {
+        let btree_map::Entry::Occupied(mut found) = self.group_backlogs.entry(group) else { return };
+        let backlog = found.get_mut();
+        backlog.unacked -= 1;
+        if backlog.unacked > 0 {
+            return;
+        }
+        if let Some(owner) = backlog.match_key.take()
+            && !std::mem::take(&mut backlog.is_draining)
+            && let Some(owns) = self.groups_owned.get_mut(&owner)
+        {
+            *owns -= 1;
+            if *owns == 0 {
+                self.groups_owned.remove(&owner);
+            }
+        }
+        if backlog.is_empty() {
+            found.remove();
+        } else {
+            self.refresh(group);
+        }
+    }
+
+    /// Offers the head of an ordered group if that is ready, and takes the offer back if not.
+    pub(super) fn refresh(&mut self, group: u64) {
+        self.change_backlog(group, None, |_, _| {});
+    }
+
+    fn join_backlog(&mut self, id: u64, match_key: Option<u64>, message: BacklogMessage) {
+        self.change_backlog(id, match_key, |backlog, behind_heads| backlog.join(id, message, behind_heads));
+    }
+
+    fn leave_backlog(&mut self, id: u64, sort_key: u64, is_served: bool) {
+        let turn = (is_served && self.is_fair).then(|| self.take_turn());
+        self.change_backlog(id, None, |backlog, behind_heads| {
+            backlog.turn = turn.unwrap_or(backlog.turn);
+            backlog.leave(id, sort_key, behind_heads);
+        });
+    }
+
+    /// Changes a backlog, and offers its head if that is ready. Creates the backlog with `match_key`, or removes it, as needed.
+    fn change_backlog(
+        &mut self,
+        id: u64,
+        match_key: Option<u64>,
+        change: impl FnOnce(&mut GroupBacklog, &mut Rows<4>),
+    ) {
+        let backlog = self.group_backlogs.entry(id).or_insert_with(|| {
+            self.next_turn += 1;
+            GroupBacklog::new(self.next_turn, match_key, false)
+        });
+        let before = backlog.offered();
+        change(backlog, &mut self.behind_heads);
+        // Otherwise each delivery to an owner would pass over all that its selector does not match.
+        let is_wanted = |position| {
+            let owner = backlog.match_key.and_then(|match_key| self.subscribers.get(&owner_of(match_key)));
+            owner.is_none_or(|owner| owner.wants(&self.match_keys, position))
+        };
+        backlog.offer = match backlog.head {
+            Some(BacklogMessage { position, priority, .. })
+                if !backlog.is_draining && !is_not_ready(&self.not_ready, position) && is_wanted(position) =>
+            {
+                Some(HeadOffer {
+                    rank: rank(priority, if self.is_fair { backlog.turn } else { position }),
+                    match_key: backlog.match_key,
+                })
+            }
+            Some(_) | None => None,
+        };
+        let after = backlog.offered();
+        if backlog.is_empty() {
+            self.group_backlogs.remove(&id);
+        }
+        if before != after {
+            self.replace_offer(before, after);
+        }
+    }
+
+    fn replace_offer(&mut self, before: Option<(u64, HeadOffer)>, after: Option<(u64, HeadOffer)>) {
+        let match_keys_of = |position, offer: HeadOffer| {
+            let own = offer.match_key.is_none().then(|| self.match_keys.with_first(position));
+            own.into_iter().flatten().map(|[_, match_key]| match_key).chain([offer.match_key.unwrap_or(MATCH_ALL)])
+        };
+        if let Some((position, old)) = before {
+            match_keys_of(position, old).for_each(|match_key| self.matcher.remove_offer(match_key, old.rank));
+        }
+        if let Some((position, new)) = after {
+            match_keys_of(position, new).for_each(|match_key| self.matcher.add_offer(match_key, new.rank, position));
+        }
+    }
+}
+
+/// Groups and match keys are hashes, so the result is as unlikely to collide as they are.
+fn fair_backlog_id(labelled: LabelledMessage, match_key: u64) -> u64 {
+    let group = if labelled.is_declined { !labelled.position } else { labelled.group };
+    group ^ match_key.wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}

@@ -1,0 +1,246 @@
+//! Matches the messages that can be delivered with the consumers that can take one, by their match keys.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use types::{ConsumerKey, Timestamp};
+
+use super::{DeliveryIndex, MATCH_ALL};
+use crate::{consumers::Consumer, rows::Rows, steps::step};
+
+/// A consumer gets nothing that lies behind this many messages which it has declined, since each delivery passes over them.
+const DECLINED_MAX: usize = 1024;
+
+/// The position of a message, and a consumer that has declined it.
+type Refusals = BTreeSet<(u64, ConsumerKey)>;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Matcher {
+    /// Match key, rank and position.
+    pub(super) offers: Rows<3>,
+    /// The consumers with capacity, under each of their match keys.
+    pub(super) ready_consumers: BTreeSet<(u64, ReadyConsumer)>,
+    /// The match keys that may have both an offer and a ready consumer. Empty between log entries.
+    pub(super) pending_keys: BTreeSet<u64>,
+}
+
+/// A consumer. The least is served first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ReadyConsumer {
+    priority: Reverse<i64>,
+    turn: u64,
+    order: u64,
+}
+
+/// An attached consumer.
+#[derive(Clone, Debug)]
+pub(crate) struct Subscriber {
+    pub(crate) key: ConsumerKey,
+    pub(crate) priority: i64,
+    pub(crate) turn: u64,
+    /// `None` without a selector.
+    pub(crate) column: Option<u8>,
+    /// Ascending.
+    pub(crate) match_keys: Vec<u64>,
+}
+
+/// Returns the match key under which the ordered groups of a consumer are offered.
+pub(super) fn owner_key(consumer: u64) -> u64 {
+    MATCH_ALL + 1 + consumer
+}
+
+/// Undoes [`owner_key`].
+pub(super) fn owner_of(match_key: u64) -> u64 {
+    match_key.wrapping_sub(MATCH_ALL + 1)
+}
+
+impl Subscriber {
+    pub(super) fn wants(&self, match_keys: &Rows<2>, position: u64) -> bool {
+        self.column.is_none()
+            || match_keys.with_first(position).any(|[_, match_key]| self.match_keys.binary_search(&match_key).is_ok())
+    }
+
+    fn as_ready(&self, order: u64) -> ReadyConsumer {
+        ReadyConsumer { priority: Reverse(self.priority), turn: self.turn, order }
+    }
+
+    /// Returns the match keys under which it is listed while it has capacity.
+    fn listed_keys(&self, order: u64, is_ordered: bool) -> impl Iterator<Item = u64> + '_ {
+        self.match_keys.iter().copied().chain(is_ordered.then(|| owner_key(order)))
+    }
+}
+
+impl Matcher {
+    pub(super) fn add_offer(&mut self, match_key: u64, rank: u64, position: u64) {
+        self.offers.insert([match_key, rank, position]);
+        if !self.pending_keys.contains(&match_key) && self.consumers_of(match_key).next().is_some() {
+            self.pending_keys.insert(match_key);
+        }
+    }
+
+    pub(super) fn remove_offer(&mut self, match_key: u64, rank: u64) {
+        self.offers.remove((match_key, rank));
+    }
+
+    fn add_consumer(&mut self, match_key: u64, consumer: ReadyConsumer) {
+        self.ready_consumers.insert((match_key, consumer));
+        self.pending_keys.insert(match_key);
+    }
+
+    fn has_offer(&self, match_key: u64) -> bool {
+        self.offers.with_first(match_key).next().is_some()
+    }
+
+    fn consumers_of(&self, match_key: u64) -> impl Iterator<Item = ReadyConsumer> + '_ {
+        let least = ReadyConsumer { priority: Reverse(i64::MAX), turn: 0, order: 0 };
+        self.ready_consumers
+            .range((match_key, least)..)
+            .take_while(move |(other, _)| *other == match_key)
+            .map(|(_, consumer)| *consumer)
+            .inspect(|_| step())
+    }
+}
+
+impl DeliveryIndex {
+    /// Adds a consumer, with its column and values if it has a selector.
+    pub(crate) fn subscribe(&mut self, consumer: &Consumer, selector: Option<(u8, &[u64])>) {
+        let mut match_keys = match selector {
+            Some((column, values)) => values.iter().map(|value| self.match_key(column, *value)).collect(),
+            None => vec![MATCH_ALL],
+        };
+        match_keys.sort_unstable();
+        let column = selector.map(|(column, _)| column);
+        let subscriber = Subscriber {
+            key: consumer.key,
+            priority: consumer.options.priority,
+            turn: self.take_turn(),
+            column,
+            match_keys,
+        };
+        self.subscribers.insert(consumer.order, subscriber);
+        self.set_has_capacity(consumer.order, consumer.capacity() > 0);
+    }
+
+    /// Removes a consumer. `unacked` has the positions of the messages by which it may own groups.
+    pub(crate) fn unsubscribe(&mut self, consumer: u64, unacked: impl Iterator<Item = u64>, now: Timestamp) {
+        self.set_has_capacity(consumer, false);
+        if let Some(column) = self.subscribers.remove(&consumer).and_then(|subscriber| subscriber.column) {
+            self.leave_column(column, now);
+            if self.groups_owned.contains_key(&owner_key(consumer)) {
+                // A restored index has no selector for it, so its groups are offered anew without one.
+                let groups: BTreeSet<u64> = unacked
+                    .filter(|position| self.not_ready.get(position).is_some_and(|state| state.is_owned))
+                    .filter_map(|position| Some(self.labelled(position)?.group))
+                    .collect();
+                groups.into_iter().for_each(|group| self.refresh(group));
+            }
+        }
+    }
+
+    /// Notes whether a consumer has capacity.
+    pub(crate) fn set_has_capacity(&mut self, order: u64, has_capacity: bool) {
+        let Some(subscriber) = self.subscribers.get(&order) else { return };
+        let consumer = subscriber.as_ready(order);
+        for match_key in subscriber.listed_keys(order, self.is_ordered) {
+            if has_capacity {
+                self.matcher.add_consumer(match_key, consumer);
+            } else {
+                self.matcher.ready_consumers.remove(&(match_key, consumer));
+            }
+        }
+    }
+
+    /// Puts a consumer that was served behind the others.
+    pub(crate) fn rotate(&mut self, consumer: u64, has_capacity: bool) {
+        let turn = self.take_turn();
+        let Some(subscriber) = self.subscribers.get_mut(&consumer) else { return };
+        let before = subscriber.as_ready(consumer);
+        subscriber.turn = turn;
+        for match_key in subscriber.listed_keys(consumer, self.is_ordered) {
+            self.matcher.ready_consumers.remove(&(match_key, before));
+            if has_capacity {
+                self.matcher.add_consumer(match_key, ReadyConsumer { turn, ..before });
+            }
+        }
+    }
+
+    pub(crate) fn has_pending(&self) -> bool {
+        !self.matcher.pending_keys.is_empty()
+    }
+
+    /// Marks the match keys of all ready consumers as pending, and no others.
+    pub(crate) fn mark_all_pending(&mut self) {
+        self.clear_pending();
+        self.matcher.pending_keys.extend(self.matcher.ready_consumers.iter().map(|(match_key, _)| *match_key));
+    }
+
+    pub(crate) fn clear_pending(&mut self) {
+        self.matcher.pending_keys.clear();
+    }
+
+    /// Returns the next consumer to serve, and the position of its message.
+    pub(crate) fn next_match(&mut self, refusals: &Refusals) -> Option<(ConsumerKey, u64)> {
+        while let Some(&match_key) = self.matcher.pending_keys.first() {
+            if self.matcher.has_offer(match_key)
+                && let Some(mut found) = self.first_match(match_key, refusals)
+            {
+                while !self.columns.is_empty()
+                    && let Some(better) = self.better_match(found, refusals)
+                {
+                    found = better;
+                }
+                let (consumer, position) = found;
+                return Some((self.subscribers.get(&consumer.order)?.key, position));
+            }
+            self.matcher.pending_keys.pop_first();
+        }
+        None
+    }
+
+    /// Returns the position of the next message for a session's `basic.get`.
+    pub(crate) fn next_for_getter(&self, order: u64) -> Option<u64> {
+        self.first_offer(order, &[MATCH_ALL], |_| true)
+    }
+
+    /// Returns a consumer like this one that has capacity, if no free group is left for it.
+    pub(super) fn idle_competitor(&self, consumer: u64) -> Option<u64> {
+        let subscriber = self.subscribers.get(&consumer)?;
+        let match_key = *subscriber.match_keys.first()?;
+        let competitor = self.matcher.consumers_of(match_key).find(|other| other.order != consumer)?;
+        (competitor.priority.0 >= subscriber.priority && !self.matcher.has_offer(match_key)).then_some(competitor.order)
+    }
+
+    fn first_match(&self, match_key: u64, refusals: &Refusals) -> Option<(ReadyConsumer, u64)> {
+        self.matcher.consumers_of(match_key).find_map(|consumer| {
+            let Subscriber { key, match_keys, .. } = self.subscribers.get(&consumer.order)?;
+            Some((
+                consumer,
+                self.first_offer(consumer.order, match_keys, |position| !refusals.contains(&(position, *key)))?,
+            ))
+        })
+    }
+
+    /// Returns a consumer with another selector that wants the message too and comes first, with its own next message.
+    fn better_match(
+        &self,
+        (consumer, position): (ReadyConsumer, u64),
+        refusals: &Refusals,
+    ) -> Option<(ReadyConsumer, u64)> {
+        let is_contested = |match_key: &u64| {
+            self.matcher.consumers_of(*match_key).next().is_some_and(|first| first < consumer)
+                && self.matcher.has_offer(*match_key)
+        };
+        let match_keys = self.match_keys_of(position).chain([MATCH_ALL]).filter(is_contested);
+        match_keys
+            .filter_map(|match_key| self.first_match(match_key, refusals))
+            .min()
+            .filter(|(other, _)| *other < consumer)
+    }
+
+    fn first_offer(&self, consumer: u64, wanted: &[u64], accepts: impl Fn(u64) -> bool) -> Option<u64> {
+        let first = |match_key| {
+            self.matcher.offers.with_first(match_key).take(DECLINED_MAX).find(|[_, _, position]| accepts(*position))
+        };
+        let firsts = wanted.iter().copied().chain([owner_key(consumer)]).filter_map(first);
+        firsts.min_by_key(|[_, rank, _]| *rank).map(|[_, _, position]| position)
+    }
+}
