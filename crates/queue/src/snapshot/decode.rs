@@ -519,8 +519,11 @@ fn restore_consumers(partial: &mut PartialQueue) -> Parsed<()> {
 }
 
 pub(super) fn message(values: &mut Values<'_>, version: u64) -> Parsed<Taken> {
-    let (position, index) = (values.counter()?, values.value()?);
-    let (slot, size, count_and_flag) = (values.small()?, values.small()?, values.value()?);
+    let position = values.counter()?;
+    let index = values.value()?;
+    let slot = values.small()?;
+    let size = values.small()?;
+    let count_and_flag = values.value()?;
     let delivery_count = u32::try_from(count_and_flag / 2).map_err(|_| "a delivery count is too large")?;
     let redelivered = count_and_flag % 2 == 1;
     let Place { mut priority, mut expires_at, .. } = PLACE_V1;

@@ -57,7 +57,9 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
 
 pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine: &mut Machine) -> Parsed<()> {
     if tag == TAG_INDEX {
-        let round = LabelRound { epoch: values.value()?, number: values.counter()? };
+        let epoch = values.value()?;
+        let number = values.counter()?;
+        let round = LabelRound { epoch, number };
         let index = queue.index.insert(Box::new(DeliveryIndex::new(round, queue.config.grouping.as_deref())));
         index.version = values.counter()?;
         index.next_turn = values.counter()?;
@@ -65,37 +67,11 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine:
     }
     let index = queue.index.as_mut().ok_or("labels without an index")?;
     let is_new = match tag {
-        TAG_COLUMN => {
-            let definition = Bytes::copy_from_slice(values.bytes()?);
-            let number = values.byte()?;
-            let column = Column {
-                definition,
-                scanned_to: values.value()?,
-                consumers: values.counter()?,
-                ends_at: values.expiry()?,
-                salt: values.value()?,
-            };
-            index.columns.insert(number, column).is_none()
-        }
-        TAG_SELECTOR => index.subscribers.insert(values.counter()?, subscriber(values)?).is_none(),
-        TAG_GROUP_BACKLOG => index
-            .group_backlogs
-            .insert(values.value()?, GroupBacklog::new(values.value()?, values.option()?, values.flag()?))
-            .is_none(),
-        TAG_LABELS => {
-            let position = values.counter()?;
-            let priority = Some(values.value()?).filter(|it| *it < 2 * DECLINED).ok_or("a number is too large")?;
-            let is_new = index.labelled.insert([position, priority, values.value()?]);
-            is_new
-                && values
-                    .list(Values::word)?
-                    .into_iter()
-                    .all(|match_key| index.match_keys.insert([position, match_key]))
-        }
-        TAG_NOT_READY => index
-            .not_ready
-            .insert(values.value()?, NotReady { version: values.value()?, is_owned: values.flag()? })
-            .is_none(),
+        TAG_COLUMN => read_column(values, index)?,
+        TAG_SELECTOR => read_subscriber(values, index)?,
+        TAG_GROUP_BACKLOG => read_group_backlog(values, index)?,
+        TAG_LABELS => read_labels(values, index)?,
+        TAG_NOT_READY => read_not_ready(values, index)?,
         _ => {
             let message = message(values, VERSION)?;
             refer(machine, message.index, 1)?;
@@ -105,12 +81,51 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine:
     if is_new { Ok(()) } else { Err("a part of an index is there twice") }
 }
 
-fn subscriber(values: &mut Values<'_>) -> Parsed<Subscriber> {
-    Ok(Subscriber {
-        key: values.consumer()?,
-        priority: varint::unzigzag(values.value()?),
-        turn: values.value()?,
-        column: values.option()?.map(u8::try_from).transpose().map_err(|_| "a number is too large")?,
-        match_keys: values.list(Values::word)?,
-    })
+// Each of the following functions reads one item into the index, and returns false if the index had it already.
+// The order of their reads is the stored format.
+
+fn read_column(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
+    let definition = Bytes::copy_from_slice(values.bytes()?);
+    let number = values.byte()?;
+    let scanned_to = values.value()?;
+    let consumers = values.counter()?;
+    let ends_at = values.expiry()?;
+    let salt = values.value()?;
+    Ok(index.columns.insert(number, Column { definition, scanned_to, consumers, ends_at, salt }).is_none())
+}
+
+fn read_subscriber(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
+    let order = values.counter()?;
+    let key = values.consumer()?;
+    let priority = varint::unzigzag(values.value()?);
+    let turn = values.value()?;
+    let column = values.option()?.map(u8::try_from).transpose().map_err(|_| "a number is too large")?;
+    let match_keys = values.list(Values::word)?;
+    Ok(index.subscribers.insert(order, Subscriber { key, priority, turn, column, match_keys }).is_none())
+}
+
+fn read_group_backlog(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
+    let id = values.value()?;
+    let turn = values.value()?;
+    let match_key = values.option()?;
+    let is_draining = values.flag()?;
+    Ok(index.group_backlogs.insert(id, GroupBacklog::new(turn, match_key, is_draining)).is_none())
+}
+
+fn read_labels(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
+    let position = values.counter()?;
+    let priority = Some(values.value()?).filter(|it| *it < 2 * DECLINED).ok_or("a number is too large")?;
+    let group = values.value()?;
+    if !index.labelled.insert([position, priority, group]) {
+        return Ok(false);
+    }
+    let match_keys = values.list(Values::word)?;
+    Ok(match_keys.into_iter().all(|match_key| index.match_keys.insert([position, match_key])))
+}
+
+fn read_not_ready(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
+    let position = values.value()?;
+    let version = values.value()?;
+    let is_owned = values.flag()?;
+    Ok(index.not_ready.insert(position, NotReady { version, is_owned }).is_none())
 }

@@ -127,7 +127,9 @@ fn read_batch(values: &mut Values<'_>, machine: &mut Machine, batches: &mut Batc
 }
 
 fn read_run(values: &mut Values<'_>) -> Parsed<StagedRun> {
-    let (index, first_slot, is_reserved) = (values.value()?, values.small()?, values.flag()?);
+    let index = values.value()?;
+    let first_slot = values.small()?;
+    let is_reserved = values.flag()?;
     let ttl_ms = values.option()?;
     let priority = values.option()?.map(u8::try_from).transpose().map_err(|_| "a priority is too large")?;
     let delay = match [values.value()?, values.value()?] {
