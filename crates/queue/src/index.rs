@@ -10,21 +10,26 @@ mod command;
 mod group_backlog;
 mod matcher;
 mod rebuild;
+mod table;
 
 use std::collections::BTreeMap;
 
 pub use self::command::{Label, LabelJob, LabelRound, Labels, Scan, Selector};
-use self::matcher::Matcher;
 pub(crate) use self::{columns::Column, group_backlog::GroupBacklog, matcher::Subscriber};
-use crate::{Grouping, held::Taken, lanes::Lanes, number, rows::Rows};
+use self::{
+    group_backlog::BacklogRow,
+    matcher::Matcher,
+    table::{Row, Table},
+};
+use crate::{Grouping, held::Taken, lanes::Lanes, number};
 pub use columns::COLUMNS_MAX;
 
 /// The match key that every message has.
 const MATCH_ALL: u64 = 0;
 /// The number of low bits in which a rank has its position or turn, and a match key its value.
 const LOW_BITS: u32 = 56;
-/// Added to the priority in the row of a declined message.
-pub(crate) const DECLINED: u64 = 256;
+/// The group of a message that has none.
+const NO_GROUP: u64 = 0;
 
 /// The labelled messages of a queue, and its consumers' selectors. Private fields are derived from the others.
 #[derive(Clone, Debug, Default)]
@@ -36,10 +41,10 @@ pub(crate) struct DeliveryIndex {
     /// Orders the turns of backlogs and of consumers.
     pub(crate) next_turn: u64,
     pub(crate) ready: Lanes,
-    /// The position, priority and group of each labelled message.
-    pub(crate) labelled: Rows<3>,
-    /// The position and each match key of those.
-    pub(crate) match_keys: Rows<2>,
+    /// All messages that have labels, ready or not.
+    pub(crate) labelled: Table<LabelledMessage, 4>,
+    /// Their match keys, without [`MATCH_ALL`].
+    pub(crate) match_keys: Table<MessageKey, 2>,
     /// Those that are not ready, by position.
     pub(crate) not_ready: BTreeMap<u64, NotReady>,
     pub(crate) group_backlogs: BTreeMap<u64, GroupBacklog>,
@@ -50,22 +55,30 @@ pub(crate) struct DeliveryIndex {
     pub(crate) waits_for_labels: bool,
     is_ordered: bool,
     is_fair: bool,
-    /// The backlog, order, position and priority of the messages behind the heads of backlogs.
-    behind_heads: Rows<4>,
+    /// The messages of all group backlogs, except the head of each.
+    behind_heads: Table<BacklogRow, 4>,
     /// The number of groups that each consumer owns and is not giving up.
     groups_owned: BTreeMap<u64, u64>,
     matcher: Matcher,
 }
 
-/// A labelled message.
+/// A message that has its labels. Rows are sorted by position.
 #[derive(Clone, Copy, Debug)]
-struct LabelledMessage {
-    position: u64,
-    priority: u8,
-    /// Zero for none.
-    group: u64,
-    /// Set if it takes its own turns in a fair queue, since it would block its backlog for the consumers that have declined it.
-    is_declined: bool,
+pub(crate) struct LabelledMessage {
+    pub(crate) position: u64,
+    pub(crate) priority: u8,
+    /// A hash of its group's key, or [`NO_GROUP`].
+    pub(crate) group: u64,
+    /// Set if a consumer has declined it. In a fair queue it then takes its own turns, since it would block its group's
+    /// backlog for that consumer.
+    pub(crate) is_declined: bool,
+}
+
+/// One match key of a labelled message. Rows are sorted by position, then by match key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MessageKey {
+    pub(crate) position: u64,
+    pub(crate) match_key: u64,
 }
 
 /// A labelled message that is unacknowledged, delayed, or to be labelled again.
@@ -77,20 +90,28 @@ pub(crate) struct NotReady {
     pub(crate) is_owned: bool,
 }
 
+impl Row<4> for LabelledMessage {
+    fn pack(self) -> [u64; 4] {
+        // The flag takes no memory in a block of rows without a declined message.
+        [self.position, self.priority.into(), self.group, self.is_declined.into()]
+    }
+
+    fn unpack([position, priority, group, is_declined]: [u64; 4]) -> Self {
+        LabelledMessage { position, priority: number::narrow(priority), group, is_declined: is_declined != 0 }
+    }
+}
+
+impl Row<2> for MessageKey {
+    fn pack(self) -> [u64; 2] {
+        [self.position, self.match_key]
+    }
+
+    fn unpack([position, match_key]: [u64; 2]) -> Self {
+        MessageKey { position, match_key }
+    }
+}
+
 impl LabelledMessage {
-    fn from_row([position, priority, group]: [u64; 3]) -> Self {
-        LabelledMessage {
-            position,
-            priority: number::narrow(priority % DECLINED),
-            group,
-            is_declined: priority >= DECLINED,
-        }
-    }
-
-    fn to_row(self) -> [u64; 3] {
-        [self.position, u64::from(self.priority) + DECLINED * u64::from(self.is_declined), self.group]
-    }
-
     fn rank(self, order: u64) -> u64 {
         rank(self.priority, order)
     }
@@ -123,11 +144,11 @@ impl DeliveryIndex {
         }
         self.ready.insert(message);
         let labelled = LabelledMessage { position, priority, group: label.group, is_declined };
-        self.labelled.insert(labelled.to_row());
+        self.labelled.insert(labelled);
         for &(column, value) in &label.values {
             // A consumer must not get it before the earlier messages that a scan has yet to find.
             if self.columns.get(&column).is_some_and(|column| position < column.scanned_to) {
-                self.match_keys.insert([position, self.match_key(column, value)]);
+                self.match_keys.insert(MessageKey { position, match_key: self.match_key(column, value) });
             }
         }
         self.schedule(labelled);
@@ -185,7 +206,7 @@ impl DeliveryIndex {
         if labelled.is_declined != is_declined {
             self.labelled.remove_with_first(labelled.position);
             labelled.is_declined = is_declined;
-            self.labelled.insert(labelled.to_row());
+            self.labelled.insert(labelled);
         }
         self.not_ready.remove(&labelled.position);
         self.ready.insert(message);
@@ -195,7 +216,7 @@ impl DeliveryIndex {
 
     /// Drops the labels of a message that has left the queue, or `ready`, if it has any.
     pub(crate) fn forget(&mut self, position: u64) {
-        let Some(labelled) = self.labelled.remove_with_first(position).map(LabelledMessage::from_row) else { return };
+        let Some(labelled) = self.labelled.remove_with_first(position) else { return };
         match self.not_ready.remove(&position) {
             Some(NotReady { is_owned: true, .. }) => {
                 self.release(labelled.group);
@@ -213,15 +234,15 @@ impl DeliveryIndex {
 
     /// Returns the match keys of a message, without [`MATCH_ALL`].
     pub(crate) fn match_keys_of(&self, position: u64) -> impl Iterator<Item = u64> + '_ {
-        self.match_keys.with_first(position).map(|[_, match_key]| match_key)
+        self.match_keys.with_first(position).map(|row| row.match_key)
     }
 
     fn labelled(&self, position: u64) -> Option<LabelledMessage> {
-        self.labelled.with_first(position).next().map(LabelledMessage::from_row)
+        self.labelled.with_first(position).next()
     }
 
     fn is_in_ordered_group(&self, labelled: LabelledMessage) -> bool {
-        self.is_ordered && labelled.group != 0
+        self.is_ordered && labelled.group != NO_GROUP
     }
 
     fn take_turn(&mut self) -> u64 {

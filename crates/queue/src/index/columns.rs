@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use types::Timestamp;
 
-use super::{DeliveryIndex, LOW_BITS, Label, LabelJob, Scan, low_bits};
+use super::{DeliveryIndex, LOW_BITS, Label, LabelJob, MessageKey, Scan, low_bits};
 use crate::{Grouping, held::Taken, lanes::Lanes, machine::NEVER};
 
 /// The most columns of a queue. Each costs an evaluation for every message.
@@ -126,7 +126,7 @@ impl DeliveryIndex {
                 if let Some(old) = of_dropped_column {
                     self.match_keys.remove((position, old));
                 }
-                self.match_keys.insert([position, new]);
+                self.match_keys.insert(MessageKey { position, match_key: new });
             }
             self.schedule(labelled);
         }

@@ -8,11 +8,11 @@
 use std::{cmp::Ordering, collections::btree_map};
 
 use super::{
-    DeliveryIndex, LabelledMessage, MATCH_ALL, is_not_ready,
+    DeliveryIndex, LabelledMessage, MATCH_ALL, Row, Table, is_not_ready,
     matcher::{owner_key, owner_of},
     rank,
 };
-use crate::{number, rows::Rows};
+use crate::number;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupBacklog {
@@ -38,6 +38,13 @@ struct BacklogMessage {
     is_by_priority: bool,
 }
 
+/// A message behind the head of a backlog. Rows are sorted by backlog, then by [`BacklogMessage::sort_key`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct BacklogRow {
+    backlog_id: u64,
+    message: BacklogMessage,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct HeadOffer {
     rank: u64,
@@ -45,18 +52,20 @@ struct HeadOffer {
     match_key: Option<u64>,
 }
 
+impl Row<4> for BacklogRow {
+    fn pack(self) -> [u64; 4] {
+        [self.backlog_id, self.message.sort_key(), self.message.position, self.message.priority.into()]
+    }
+
+    fn unpack([backlog_id, sort_key, position, priority]: [u64; 4]) -> Self {
+        BacklogRow { backlog_id, message: BacklogMessage::new(position, number::narrow(priority), sort_key) }
+    }
+}
+
 impl BacklogMessage {
     /// `sort_key` must be the position or the rank.
     fn new(position: u64, priority: u8, sort_key: u64) -> Self {
         BacklogMessage { position, priority, is_by_priority: sort_key != position }
-    }
-
-    fn from_row([_, sort_key, position, priority]: [u64; 4]) -> Self {
-        BacklogMessage::new(position, number::narrow(priority), sort_key)
-    }
-
-    fn to_row(self, backlog: u64) -> [u64; 4] {
-        [backlog, self.sort_key(), self.position, self.priority.into()]
     }
 
     /// Returns the number by which its backlog is sorted.
@@ -76,19 +85,19 @@ impl GroupBacklog {
     }
 
     /// Adds a message, unless it is in the backlog already.
-    fn join(&mut self, id: u64, message: BacklogMessage, behind_heads: &mut Rows<4>) {
+    fn join(&mut self, id: u64, message: BacklogMessage, behind_heads: &mut Table<BacklogRow, 4>) {
         let head = self.head.get_or_insert(message);
         let behind = match message.sort_key().cmp(&head.sort_key()) {
             Ordering::Equal => return,
             Ordering::Less => std::mem::replace(head, message),
             Ordering::Greater => message,
         };
-        behind_heads.insert(behind.to_row(id));
+        behind_heads.insert(BacklogRow { backlog_id: id, message: behind });
     }
 
-    fn leave(&mut self, id: u64, sort_key: u64, behind_heads: &mut Rows<4>) {
+    fn leave(&mut self, id: u64, sort_key: u64, behind_heads: &mut Table<BacklogRow, 4>) {
         if self.head.is_some_and(|head| head.sort_key() == sort_key) {
-            self.head = behind_heads.remove_with_first(id).map(BacklogMessage::from_row);
+            self.head = behind_heads.remove_with_first(id).map(|row| row.message);
         } else {
             behind_heads.remove((id, sort_key));
         }
@@ -198,7 +207,7 @@ impl DeliveryIndex {
         &mut self,
         id: u64,
         match_key: Option<u64>,
-        change: impl FnOnce(&mut GroupBacklog, &mut Rows<4>),
+        change: impl FnOnce(&mut GroupBacklog, &mut Table<BacklogRow, 4>),
     ) {
         let backlog = self.group_backlogs.entry(id).or_insert_with(|| {
             self.next_turn += 1;
@@ -234,7 +243,7 @@ impl DeliveryIndex {
     fn replace_offer(&mut self, before: Option<(u64, HeadOffer)>, after: Option<(u64, HeadOffer)>) {
         let match_keys_of = |position, offer: HeadOffer| {
             let own = offer.match_key.is_none().then(|| self.match_keys.with_first(position));
-            own.into_iter().flatten().map(|[_, match_key]| match_key).chain([offer.match_key.unwrap_or(MATCH_ALL)])
+            own.into_iter().flatten().map(|row| row.match_key).chain([offer.match_key.unwrap_or(MATCH_ALL)])
         };
         if let Some((position, old)) = before {
             match_keys_of(position, old).for_each(|match_key| self.matcher.remove_offer(match_key, old.rank));

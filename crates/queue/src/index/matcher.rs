@@ -4,8 +4,8 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use types::{ConsumerKey, Timestamp};
 
-use super::{DeliveryIndex, MATCH_ALL};
-use crate::{consumers::Consumer, rows::Rows, steps::step};
+use super::{DeliveryIndex, MATCH_ALL, MessageKey, Row, Table};
+use crate::{consumers::Consumer, steps::step};
 
 /// A consumer gets nothing that lies behind this many messages which it has declined, since each delivery passes over them.
 const DECLINED_MAX: usize = 1024;
@@ -15,12 +15,20 @@ type Refusals = BTreeSet<(u64, ConsumerKey)>;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Matcher {
-    /// Match key, rank and position.
-    pub(super) offers: Rows<3>,
+    pub(super) offers: Table<Offer, 3>,
     /// The consumers with capacity, under each of their match keys.
     pub(super) ready_consumers: BTreeSet<(u64, ReadyConsumer)>,
     /// The match keys that may have both an offer and a ready consumer. Empty between log entries.
     pub(super) pending_keys: BTreeSet<u64>,
+}
+
+/// A message that can be delivered now to a consumer with this match key. Rows are sorted by match key, then by rank.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Offer {
+    match_key: u64,
+    /// The offer with the lowest [rank](super::rank) is delivered first.
+    rank: u64,
+    position: u64,
 }
 
 /// A consumer. The least is served first.
@@ -53,10 +61,20 @@ pub(super) fn owner_of(match_key: u64) -> u64 {
     match_key.wrapping_sub(MATCH_ALL + 1)
 }
 
+impl Row<3> for Offer {
+    fn pack(self) -> [u64; 3] {
+        [self.match_key, self.rank, self.position]
+    }
+
+    fn unpack([match_key, rank, position]: [u64; 3]) -> Self {
+        Offer { match_key, rank, position }
+    }
+}
+
 impl Subscriber {
-    pub(super) fn wants(&self, match_keys: &Rows<2>, position: u64) -> bool {
+    pub(super) fn wants(&self, match_keys: &Table<MessageKey, 2>, position: u64) -> bool {
         self.column.is_none()
-            || match_keys.with_first(position).any(|[_, match_key]| self.match_keys.binary_search(&match_key).is_ok())
+            || match_keys.with_first(position).any(|row| self.match_keys.binary_search(&row.match_key).is_ok())
     }
 
     fn as_ready(&self, order: u64) -> ReadyConsumer {
@@ -71,7 +89,7 @@ impl Subscriber {
 
 impl Matcher {
     pub(super) fn add_offer(&mut self, match_key: u64, rank: u64, position: u64) {
-        self.offers.insert([match_key, rank, position]);
+        self.offers.insert(Offer { match_key, rank, position });
         if !self.pending_keys.contains(&match_key) && self.consumers_of(match_key).next().is_some() {
             self.pending_keys.insert(match_key);
         }
@@ -238,9 +256,9 @@ impl DeliveryIndex {
 
     fn first_offer(&self, consumer: u64, wanted: &[u64], accepts: impl Fn(u64) -> bool) -> Option<u64> {
         let first = |match_key| {
-            self.matcher.offers.with_first(match_key).take(DECLINED_MAX).find(|[_, _, position]| accepts(*position))
+            self.matcher.offers.with_first(match_key).take(DECLINED_MAX).find(|offer| accepts(offer.position))
         };
         let firsts = wanted.iter().copied().chain([owner_key(consumer)]).filter_map(first);
-        firsts.min_by_key(|[_, rank, _]| *rank).map(|[_, _, position]| position)
+        firsts.min_by_key(|offer| offer.rank).map(|offer| offer.position)
     }
 }

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::{DeliveryIndex, GroupBacklog, LabelledMessage, Matcher};
-use crate::{consumers::Consumers, lanes::Lanes, number, queue::Queue, rows::Rows};
+use super::{DeliveryIndex, GroupBacklog, Matcher, Table};
+use crate::{consumers::Consumers, lanes::Lanes, number, queue::Queue};
 
 impl DeliveryIndex {
     /// Derives the private fields. No match key is pending afterwards.
     pub(crate) fn rebuild(&mut self, consumers: &Consumers) {
-        self.behind_heads = Rows::default();
+        self.behind_heads = Table::default();
         self.matcher = Matcher::default();
         self.groups_owned.clear();
         for backlog in self.group_backlogs.values_mut() {
             *backlog = GroupBacklog::new(backlog.turn, backlog.match_key, backlog.is_draining);
         }
-        for labelled in self.labelled.clone().iter().map(LabelledMessage::from_row) {
+        for labelled in self.labelled.clone().iter() {
             match self.not_ready.get(&labelled.position) {
                 Some(state) if state.is_owned => self.group_backlogs.entry(labelled.group).or_default().unacked += 1,
                 Some(_) if !self.is_in_ordered_group(labelled) => {}
@@ -76,7 +76,7 @@ impl DeliveryIndex {
 
     pub(crate) fn check(&self, queue: &Queue) -> Result<(), String> {
         self.ready.check()?;
-        let present = self.labelled.iter().map(|[position, ..]| position).filter(|at| !self.not_ready.contains_key(at));
+        let present = self.labelled.iter().map(|row| row.position).filter(|at| !self.not_ready.contains_key(at));
         if !present.eq(Lanes::in_order([&self.ready], 0).map(|message| message.position))
             || self.labelled.len() != self.ready.messages() + number::count(self.not_ready.len())
         {

@@ -11,9 +11,12 @@ use super::{
 };
 use crate::{
     LabelRound, Machine,
-    index::{Column, DECLINED, DeliveryIndex, GroupBacklog, NotReady, Subscriber},
+    index::{Column, DeliveryIndex, GroupBacklog, LabelledMessage, MessageKey, NotReady, Subscriber},
     queue::Queue,
 };
+
+/// Format 4 stores a message's priority and whether it is declined in one number: the low byte, and this bit.
+const DECLINED_BIT: u64 = 1 << u8::BITS;
 
 pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
     let Some(index) = &queue.index else { return };
@@ -42,8 +45,9 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
             ],
         );
     }
-    for labelled @ [position, ..] in index.labelled.iter() {
-        out.item(TAG_LABELS, &labelled);
+    for LabelledMessage { position, priority, group, is_declined } in index.labelled.iter() {
+        let priority_and_flag = u64::from(priority) | if is_declined { DECLINED_BIT } else { 0 };
+        out.item(TAG_LABELS, &[position, priority_and_flag, group]);
         out.list(Vec::from_iter(index.match_keys_of(position)), Segments::word);
     }
     for (position, state) in &index.not_ready {
@@ -114,13 +118,15 @@ fn read_group_backlog(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Par
 
 fn read_labels(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
     let position = values.counter()?;
-    let priority = Some(values.value()?).filter(|it| *it < 2 * DECLINED).ok_or("a number is too large")?;
+    let priority_and_flag = values.value()?;
+    let priority = u8::try_from(priority_and_flag & !DECLINED_BIT).map_err(|_| "a number is too large")?;
+    let is_declined = priority_and_flag & DECLINED_BIT != 0;
     let group = values.value()?;
-    if !index.labelled.insert([position, priority, group]) {
+    if !index.labelled.insert(LabelledMessage { position, priority, group, is_declined }) {
         return Ok(false);
     }
     let match_keys = values.list(Values::word)?;
-    Ok(match_keys.into_iter().all(|match_key| index.match_keys.insert([position, match_key])))
+    Ok(match_keys.into_iter().all(|match_key| index.match_keys.insert(MessageKey { position, match_key })))
 }
 
 fn read_not_ready(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
