@@ -21,7 +21,7 @@ use crate::{
     live::{LiveCounts, Releaser},
     moves::Moves,
     producers::Producers,
-    queue::{Queue, Work},
+    queue::{Queue, Work, unlimited_budget},
     receipts::Receipts,
     sessions::Sessions,
     sources::Sources,
@@ -231,7 +231,7 @@ impl Machine {
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
         // The budget is unlimited, because no command may see an expired message.
-        self.with_queue_within(&mut u64::MAX.clone(), id, out, work)
+        self.with_queue_within(&mut unlimited_budget(), id, out, work)
     }
 
     fn with_queue_within<R>(

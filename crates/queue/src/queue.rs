@@ -18,6 +18,7 @@ mod prepared;
 mod serve;
 mod settle;
 
+pub(crate) use due::unlimited_budget;
 pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
 pub use find::Place;
 pub(crate) use prepared::{Lock, LockKey};

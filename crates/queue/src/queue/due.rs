@@ -5,6 +5,11 @@ use types::Timestamp;
 use super::{Queue, Work};
 use crate::{EndReason, lanes::Lanes, machine::NEVER};
 
+/// Returns a budget that never runs out, for work that must be complete before the command continues.
+pub(crate) fn unlimited_budget() -> u64 {
+    u64::MAX
+}
+
 impl Queue {
     /// Does what is due, as far as the budget goes, and notes when something is due next.
     pub(crate) fn due(&mut self, work: &mut Work<'_>, budget: &mut u64) {

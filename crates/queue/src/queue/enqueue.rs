@@ -2,7 +2,7 @@
 
 use types::MessageRef;
 
-use super::{Queue, Work};
+use super::{Queue, Work, unlimited_budget};
 use crate::{EnqueueOptions, Offline, Overflow, QueueConfig, SlotRange, backlog::Piece, machine::NEVER};
 
 /// The highest priority in a queue without `max_priority`, as in RabbitMQ's quorum queues.
@@ -134,6 +134,6 @@ impl Queue {
         self.serve(work);
         self.append(piece);
         self.serve(work);
-        self.expire(&mut u64::MAX.clone(), work);
+        self.expire(&mut unlimited_budget(), work);
     }
 }

@@ -1,6 +1,6 @@
 //! Messages whose bodies no replica has: they are withheld until a copy turns up, or an operator drops them.
 
-use super::{Queue, Work};
+use super::{Queue, Work, unlimited_budget};
 use crate::{Reference, held::Taken, lanes::Portion, live::Releaser, machine::NEVER};
 
 impl Queue {
@@ -49,7 +49,7 @@ impl Queue {
             let is_released = due == NEVER && !is_new && is_found(message.index);
             delayed.park(if is_released { work.now } else { due }, message, is_new);
         }
-        self.unpark(&mut u64::MAX.clone(), work);
+        self.unpark(&mut unlimited_budget(), work);
         self.lower_due(self.next_due());
     }
 
