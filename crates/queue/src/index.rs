@@ -1,9 +1,29 @@
-//! The index of a queue with message groups or selectors (ADR 0078).
+//! The index of a queue with message groups or selectors (ADR 0078). It finds the next message for a consumer without
+//! looking at messages that cannot be delivered.
 //!
-//! The machine has no message bodies, so the leader reads them and proposes their *labels*: a group, and a *match key* for each
-//! [column](columns) in which the message has a value. Until then a message waits in the queue's own lanes. A consumer wants some
-//! match keys, and gets the first message that is [offered](matcher) under one of them. A message of a group waits in a [backlog](group_backlog), of
-//! which only the head is offered. So no delivery looks at a message that cannot be delivered.
+//! A message takes these steps:
+//!
+//! 1. It waits in the queue's own lanes. The machine has no message bodies, so the leader reads them and proposes their
+//!    [`Labels`]: a group, and a value for each [column](columns) in which the message has one.
+//! 2. With its labels it moves to [`DeliveryIndex::ready`]. In an ordered group or a fair queue it joins a
+//!    [backlog](group_backlog), of which only the head is offered. Any other message is offered at once.
+//! 3. The [matcher] pairs offers with the consumers that have capacity.
+//! 4. After its delivery it is [`NotReady`]. It keeps its labels until it leaves the queue, so that a returned message
+//!    usually needs no new ones.
+//!
+//! | Word | Meaning |
+//! |---|---|
+//! | match key | A number under which messages are offered and consumers are listed: [`MATCH_ALL`], a hashed value in a column, or the [key of an owner](matcher::owner_key) |
+//! | offer | A message that can be delivered now, under one match key |
+//! | owner | The consumer that holds unacknowledged messages of an ordered group. No other gets messages of that group |
+//! | turn | A number from a counter. Whatever was served gets a new one and the lowest is next, which gives round robin |
+//! | rank | The place of an offer: by priority, then by position or, in a fair queue, by its backlog's turn |
+//! | order | The number that identifies a consumer in its queue. A parameter `consumer: u64` is this number |
+//!
+//! A panic here stops the Raft group on every replica. Labels come from outside, and a restore [rebuilds](rebuild) the
+//! index before it checks it, so the index asserts only what holds for any labels and any snapshot. In particular, a
+//! restore only counts the labels of messages that are not ready. A damaged snapshot can have two for one and none for
+//! another, and ownership and offers then disagree with the labels.
 
 mod columns;
 mod command;
@@ -24,9 +44,10 @@ use self::{
 use crate::{Grouping, held::Taken, lanes::Lanes, number};
 pub use columns::COLUMNS_MAX;
 
-/// The match key that every message has.
+/// The match key that every message has, and that a consumer without a selector wants.
 const MATCH_ALL: u64 = 0;
-/// The number of low bits in which a rank has its position or turn, and a match key its value.
+/// The number of low bits in which a rank has its position or turn, and a match key its value. The byte above them has the
+/// priority or the column, so that either fits one number of a row.
 const LOW_BITS: u32 = 56;
 /// The group of a message that has none.
 const NO_GROUP: u64 = 0;
@@ -34,19 +55,21 @@ const NO_GROUP: u64 = 0;
 /// The labelled messages of a queue, and its consumers' selectors. Private fields are derived from the others.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DeliveryIndex {
-    /// The only labels that it takes next.
+    /// Identifies the current job. Labels for any other are ignored, since they are repeated or out of date.
     pub(crate) round: LabelRound,
-    /// Grows when messages that are not ready miss the evaluation of a column.
+    /// Grows when messages that are not ready miss the evaluation of a column. If they return, they are labelled again.
     pub(crate) version: u64,
-    /// Orders the turns of backlogs and of consumers.
+    /// The last turn that was given to a backlog, a consumer or a column.
     pub(crate) next_turn: u64,
+    /// The labelled messages that wait for a consumer.
     pub(crate) ready: Lanes,
     /// All messages that have labels, ready or not.
     pub(crate) labelled: Table<LabelledMessage, 4>,
     /// Their match keys, without [`MATCH_ALL`].
     pub(crate) match_keys: Table<MessageKey, 2>,
-    /// Those that are not ready, by position.
+    /// The labelled messages that are not ready, by position.
     pub(crate) not_ready: BTreeMap<u64, NotReady>,
+    /// By the hash of an ordered group, or else by an id that combines a group and a match key.
     pub(crate) group_backlogs: BTreeMap<u64, GroupBacklog>,
     pub(crate) columns: BTreeMap<u8, Column>,
     /// The attached consumers, by their [`order`](crate::consumers::Consumer::order).
@@ -57,7 +80,7 @@ pub(crate) struct DeliveryIndex {
     is_fair: bool,
     /// The messages of all group backlogs, except the head of each.
     behind_heads: Table<BacklogRow, 4>,
-    /// The number of groups that each consumer owns and is not giving up.
+    /// The number of groups that each consumer owns and is not giving up, by its [owner key](matcher::owner_key).
     groups_owned: BTreeMap<u64, u64>,
     matcher: Matcher,
 }
@@ -86,7 +109,8 @@ pub(crate) struct MessageKey {
 pub(crate) struct NotReady {
     /// The index's version when it was last ready.
     pub(crate) version: u64,
-    /// Set if the owner of its ordered group holds it. Otherwise it holds that group back.
+    /// Set if the owner of its ordered group holds it. Otherwise it stays in that group's backlog, and blocks the messages
+    /// behind it.
     pub(crate) is_owned: bool,
 }
 
@@ -112,8 +136,9 @@ impl Row<2> for MessageKey {
 }
 
 impl LabelledMessage {
-    fn rank(self, order: u64) -> u64 {
-        rank(self.priority, order)
+    /// Returns its rank among messages that are sorted by priority and position.
+    fn rank(self) -> u64 {
+        rank(self.priority, self.position)
     }
 }
 
@@ -139,6 +164,7 @@ impl DeliveryIndex {
     /// Makes a message ready that was just labelled.
     pub(crate) fn add(&mut self, message: Taken, label: &Label, is_declined: bool) {
         let Taken { position, priority, .. } = message;
+        // A returned message that was labelled again still has its old labels.
         if is_not_ready(&self.not_ready, position) {
             self.forget(position);
         }
@@ -159,7 +185,8 @@ impl DeliveryIndex {
         unlabelled.oldest().is_some_and(|first| self.ready.last_loose().is_some_and(|last| first.position < last))
     }
 
-    /// Takes a ready message for a consumer, which then owns its ordered group.
+    /// Takes an offered message for a consumer, which then owns its ordered group. Offered messages are labelled and ready,
+    /// so `None` means that the index was restored from a damaged snapshot.
     pub(crate) fn deliver(&mut self, position: u64, consumer: u64) -> Option<Taken> {
         let labelled = self.labelled(position)?;
         let is_owned = self.is_in_ordered_group(labelled);
@@ -167,11 +194,13 @@ impl DeliveryIndex {
             self.acquire(labelled.group, consumer);
         }
         self.not_ready.insert(position, NotReady { version: self.version, is_owned });
+        // This comes after `acquire`, since a backlog without waiting or unacknowledged messages is removed.
         self.unschedule(labelled, true);
         self.ready.remove(position)
     }
 
-    /// Takes a ready message out of turn. It keeps its place in its ordered group.
+    /// Takes a ready message whether or not it is offered. It keeps its place in its ordered group. Returns `None` if it is
+    /// unlabelled or not ready, which is normal: an operator can name any position.
     pub(crate) fn take_out_of_order(&mut self, position: u64) -> Option<Taken> {
         let labelled = self.labelled(position)?;
         let message = self.ready.remove(position)?;
@@ -184,12 +213,14 @@ impl DeliveryIndex {
         Some(message)
     }
 
-    /// Notes that a consumer has given a message back. It holds its ordered group back until it is ready.
+    /// Notes that a consumer has given a message back. It blocks its ordered group until it is ready again.
+    /// There is nothing to do for a message without labels or without an owner.
     pub(crate) fn note_returned(&mut self, position: u64) {
         if let Some(state) = self.not_ready.get_mut(&position)
             && std::mem::take(&mut state.is_owned)
             && let Some(labelled) = self.labelled(position)
         {
+            // In this order the backlog is never empty, and so keeps its turn.
             self.schedule(labelled);
             self.release(labelled.group);
         }
@@ -197,7 +228,9 @@ impl DeliveryIndex {
 
     /// Makes a returned message ready. Returns false if it has to be labelled first.
     pub(crate) fn make_ready(&mut self, message: Taken, is_declined: bool) -> bool {
+        // It has no labels if it was withheld, or was taken before this index had labelled it.
         let Some(mut labelled) = self.labelled(message.position) else { return false };
+        // A scan covers only ready messages, so this one may lack the match keys of a new column.
         if self.is_scanning()
             || self.not_ready.get(&labelled.position).is_none_or(|state| state.version != self.version)
         {
@@ -216,14 +249,17 @@ impl DeliveryIndex {
 
     /// Drops the labels of a message that has left the queue, or `ready`, if it has any.
     pub(crate) fn forget(&mut self, position: u64) {
+        // The queue calls this for unlabelled messages too.
         let Some(labelled) = self.labelled.remove_with_first(position) else { return };
         match self.not_ready.remove(&position) {
             Some(NotReady { is_owned: true, .. }) => {
                 self.release(labelled.group);
             }
+            // It was unscheduled when it was taken.
             Some(_) if !self.is_in_ordered_group(labelled) => {}
             Some(_) | None => self.unschedule(labelled, false),
         }
+        // These are removed last, because `unschedule` finds the offers by them.
         while self.match_keys.remove_with_first(position).is_some() {}
     }
 
@@ -251,14 +287,14 @@ impl DeliveryIndex {
     }
 }
 
-/// Most messages that are asked for are newer than all ones that are not ready, which takes no search.
+/// Returns whether `not_ready` has a position. Most that are asked for lie beyond its last, which takes no search.
 fn is_not_ready(not_ready: &BTreeMap<u64, NotReady>, position: u64) -> bool {
     not_ready.last_key_value().is_some_and(|(last, _)| position <= *last) && not_ready.contains_key(&position)
 }
 
-/// Returns a number that is lower for a higher priority, and then for a lower `order`.
-fn rank(priority: u8, order: u64) -> u64 {
-    u64::from(u8::MAX - priority) << LOW_BITS | low_bits(order)
+/// Returns a number that is lower for a higher priority, and then for a lower position or turn.
+fn rank(priority: u8, position_or_turn: u64) -> u64 {
+    u64::from(u8::MAX - priority) << LOW_BITS | low_bits(position_or_turn)
 }
 
 fn low_bits(number: u64) -> u64 {

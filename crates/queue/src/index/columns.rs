@@ -8,6 +8,9 @@ use crate::{Grouping, held::Taken, lanes::Lanes, machine::NEVER};
 
 /// The most columns of a queue. Each costs an evaluation for every message.
 pub const COLUMNS_MAX: u8 = 128;
+/// Set in the top byte of a column's match keys, beside its number. It keeps them apart from those of owners.
+const COLUMN_BIT: u8 = 0x80;
+const _: () = assert!(COLUMNS_MAX <= COLUMN_BIT, "the number of a column must fit below the bit");
 /// How long a column outlives its last consumer. Frameworks create a consumer for each receive. Unit: milliseconds.
 const IDLE_MS: u64 = 60_000;
 /// A longer definition ends with its last consumer. It is costly, and mostly a list of ids that never comes again. Unit: bytes.
@@ -19,6 +22,7 @@ const JOB_ENTRIES_MAX: usize = 64;
 /// The size of the bodies at which a job ends. Unit: bytes.
 const JOB_BYTES: u64 = 8 * 1024 * 1024;
 
+/// An expression that selectors share. A new column is *scanned*: evaluated in steps for the messages that were labelled before.
 #[derive(Clone, Debug)]
 pub(crate) struct Column {
     pub(crate) definition: Bytes,
@@ -27,15 +31,16 @@ pub(crate) struct Column {
     pub(crate) consumers: u64,
     /// When it is dropped; never while it has consumers.
     pub(crate) ends_at: Timestamp,
-    /// Tells its match keys from those that a dropped column has left on some messages, which would otherwise overtake the rest.
+    /// The turn at which it was created. Mixed into its match keys, it keeps them apart from those that a dropped column with
+    /// the same number has left on some messages, which would otherwise overtake the rest.
     pub(crate) salt: u64,
 }
 
 impl DeliveryIndex {
-    /// Returns the match key for a value in a column. Its highest bit tells it from those of owners.
+    /// Returns the match key for a value in a column, which must exist.
     pub(super) fn match_key(&self, column: u8, value: u64) -> u64 {
-        let salt = self.columns.get(&column).map_or(0, |column| column.salt);
-        u64::from(column | COLUMNS_MAX) << LOW_BITS | low_bits(value ^ salt)
+        let salt = self.columns.get(&column).expect("the caller has just found or created the column").salt;
+        u64::from(column | COLUMN_BIT) << LOW_BITS | low_bits(value ^ salt)
     }
 
     /// Counts a consumer of a column, and returns the column's number; `None` if there is no room for it.
@@ -46,9 +51,11 @@ impl DeliveryIndex {
             return Some(*number);
         }
         if self.columns.len() == usize::from(COLUMNS_MAX) {
+            // The idle column that would end first makes room. If all have consumers, none is dropped.
             self.drop_columns(self.columns_due());
         }
         let number = (0..COLUMNS_MAX).find(|number| !self.columns.contains_key(number))?;
+        // A clone would keep the whole buffer of the command in memory.
         let definition = Bytes::copy_from_slice(definition);
         let salt = self.take_turn();
         self.columns.insert(number, Column { definition, scanned_to: 0, consumers: 1, ends_at: NEVER, salt });
@@ -56,6 +63,8 @@ impl DeliveryIndex {
     }
 
     pub(super) fn leave_column(&mut self, number: u8, now: Timestamp) {
+        // A column with consumers is never dropped. That is not asserted, because a restore checks neither that a
+        // subscriber's column exists nor that its count is right.
         let Some(column) = self.columns.get_mut(&number) else { return };
         column.consumers = column.consumers.saturating_sub(1);
         if column.consumers == 0 {
@@ -76,10 +85,11 @@ impl DeliveryIndex {
         self.columns.values().any(|column| column.scanned_to < u64::MAX)
     }
 
-    /// Returns the next job. New messages and the scans take turns, so that a new selector holds up no other consumer.
+    /// Returns the next job. New messages and the scans take turns, so that a new selector delays no other consumer.
     pub(crate) fn job(&self, unlabelled: &Lanes, grouping: Option<&Grouping>) -> LabelJob {
         let mut job = LabelJob { round: self.round, ..LabelJob::default() };
         let define = |(number, column): (&u8, &Column)| (*number, column.definition.clone());
+        // Of every three jobs, two continue a scan and one labels new messages. The next three go to the next scan.
         let cursors = self.columns.values().map(|column| column.scanned_to).filter(|at| *at < u64::MAX);
         let turn = (self.round.number / 3).checked_rem(crate::number::count(cursors.clone().count()));
         let cursor = turn.and_then(|turn| cursors.clone().nth(crate::number::narrow(turn)));
@@ -106,12 +116,15 @@ impl DeliveryIndex {
     /// Adds the match keys that a step of a scan has found.
     pub(crate) fn apply_scan(&mut self, scan: &Scan, labels: &[Label]) {
         self.version += 1;
+        // A column may have been dropped since the job was made. If its salt is newer than the job, its number was reused.
         for number in &scan.columns {
             if let Some(column) = self.columns.get_mut(number).filter(|column| column.salt <= scan.turn) {
                 column.scanned_to = scan.end;
             }
         }
         for &Label { position, ref values, .. } in labels {
+            // The message may have left the queue since the job was made. If it was only taken, the new version has it
+            // labelled again when it returns.
             let Some(labelled) = self.labelled(position) else { continue };
             if values.is_empty() || self.not_ready.contains_key(&position) {
                 continue;

@@ -1,7 +1,7 @@
 //! Group backlogs: the messages that wait behind each other, and of which only the first is offered.
 //!
-//! An ordered group is one backlog, by position. In a fair queue any other group has a backlog for each match key, by priority and position,
-//! so that a message that no consumer wants holds up no other.
+//! An ordered group has one backlog, sorted by position. In a fair queue any other group has a backlog for each match key,
+//! sorted by priority and position, so that a message that no consumer wants blocks no other.
 //!
 //! A backlog keeps its head itself, and only the messages behind that in rows. While consumers keep up, there are none.
 
@@ -14,11 +14,13 @@ use super::{
 };
 use crate::number;
 
+/// The waiting messages of a group. It exists only while one of them waits, or its owner has not acknowledged one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupBacklog {
     /// In a fair queue, the backlog with the lowest turn is served next.
     pub(crate) turn: u64,
     /// The only match key under which its head is offered: its own, or that of the consumer that owns its ordered group.
+    /// `None` for an ordered group without an owner.
     pub(crate) match_key: Option<u64>,
     /// Set if its owner gets no more, so that it can pass to a consumer without work.
     pub(crate) is_draining: bool,
@@ -29,12 +31,15 @@ pub(crate) struct GroupBacklog {
     offer: Option<HeadOffer>,
 }
 
+// This is most of the memory of a group, which docs/explanation/sizing.md reports.
+const _: () = assert!(size_of::<GroupBacklog>() <= 72);
+
 /// A message in a backlog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct BacklogMessage {
     position: u64,
     priority: u8,
-    /// Set if its rank sorts it, and not its position. Storing the order itself would cost each backlog 16 bytes.
+    /// Set if its rank sorts it, and not its position. Storing the sort key itself would cost each backlog 16 bytes.
     is_by_priority: bool,
 }
 
@@ -45,6 +50,7 @@ pub(super) struct BacklogRow {
     message: BacklogMessage,
 }
 
+/// How the head of a backlog was offered. It is kept to remove the offers after the turn or the owner has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct HeadOffer {
     rank: u64,
@@ -103,7 +109,7 @@ impl GroupBacklog {
         }
     }
 
-    /// Returns the position of its head and the offer of that, if there is one.
+    /// Returns the position of its head and the offer of that; `None` if it is empty or blocked.
     fn offered(&self) -> Option<(u64, HeadOffer)> {
         Some((self.head?.position, self.offer?))
     }
@@ -121,10 +127,10 @@ impl DeliveryIndex {
                 self.join_backlog(
                     fair_backlog_id(labelled, match_key),
                     Some(match_key),
-                    BacklogMessage::new(position, priority, labelled.rank(position)),
+                    BacklogMessage::new(position, priority, labelled.rank()),
                 );
             } else {
-                self.matcher.add_offer(match_key, labelled.rank(position), position);
+                self.matcher.add_offer(match_key, labelled.rank(), position);
             }
         }
     }
@@ -137,9 +143,9 @@ impl DeliveryIndex {
         }
         for match_key in Vec::from_iter(self.match_keys_of(position)).into_iter().chain([MATCH_ALL]) {
             if self.is_fair {
-                self.leave_backlog(fair_backlog_id(labelled, match_key), labelled.rank(position), is_served);
+                self.leave_backlog(fair_backlog_id(labelled, match_key), labelled.rank(), is_served);
             } else {
-                self.matcher.remove_offer(match_key, labelled.rank(position));
+                self.matcher.remove_offer(match_key, labelled.rank());
             }
         }
     }
@@ -149,12 +155,15 @@ impl DeliveryIndex {
         let competitor_owns = self
             .idle_competitor(consumer)
             .map(|competitor| self.groups_owned.get(&owner_key(competitor)).map_or(0, |count| *count));
+        // The message is still in the backlog. That is not asserted, because a damaged snapshot can offer a message
+        // through the backlog of another group: see the overview of the index.
         let Some(backlog) = self.group_backlogs.get_mut(&group) else { return };
         let owns = self.groups_owned.entry(owner_key(consumer)).or_default();
         *owns += u64::from(backlog.unacked == 0);
         backlog.unacked += 1;
         backlog.match_key = Some(owner_key(consumer));
-        // With a large prefetch, the first consumer would otherwise keep all busy groups for ever.
+        // With a large prefetch, the first consumer would otherwise keep all busy groups for ever. With a difference of
+        // only one, the group would pass back and forth.
         if competitor_owns.is_some_and(|count| *owns >= count + 2) {
             backlog.is_draining = true;
             *owns -= 1;
@@ -163,12 +172,14 @@ impl DeliveryIndex {
 
     /// Undoes [`DeliveryIndex::acquire`].
     pub(super) fn release(&mut self, group: u64) {
+        // A backlog with unacknowledged messages is never removed, so it is missing only in the case that `acquire` names.
         let btree_map::Entry::Occupied(mut found) = self.group_backlogs.entry(group) else { return };
         let backlog = found.get_mut();
         backlog.unacked -= 1;
         if backlog.unacked > 0 {
             return;
         }
+        // A draining group was subtracted from its owner's count when it began to drain.
         if let Some(owner) = backlog.match_key.take()
             && !std::mem::take(&mut backlog.is_draining)
             && let Some(owns) = self.groups_owned.get_mut(&owner)
@@ -215,7 +226,8 @@ impl DeliveryIndex {
         });
         let before = backlog.offered();
         change(backlog, &mut self.behind_heads);
-        // Otherwise each delivery to an owner would pass over all that its selector does not match.
+        // A head that its owner does not want is not offered, or each delivery to that owner would have to skip it. There is no
+        // subscriber if the match key is not an owner's, or the owner is cancelled or uses `basic.get`.
         let is_wanted = |position| {
             let owner = backlog.match_key.and_then(|match_key| self.subscribers.get(&owner_of(match_key)));
             owner.is_none_or(|owner| owner.wants(&self.match_keys, position))
@@ -254,7 +266,8 @@ impl DeliveryIndex {
     }
 }
 
-/// Groups and match keys are hashes, so the result is as unlikely to collide as they are.
+/// Returns the id of the backlog in which a message of a fair queue waits for a match key. Groups and match keys are hashes,
+/// so ids are as unlikely to collide as they are. The factor is odd, which keeps different match keys apart.
 fn fair_backlog_id(labelled: LabelledMessage, match_key: u64) -> u64 {
     let group = if labelled.is_declined { !labelled.position } else { labelled.group };
     group ^ match_key.wrapping_mul(0x9e37_79b9_7f4a_7c15)

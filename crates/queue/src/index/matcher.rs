@@ -1,4 +1,7 @@
 //! Matches the messages that can be delivered with the consumers that can take one, by their match keys.
+//!
+//! A new offer or a consumer with new capacity marks its match key as pending. Serving a queue looks only at pending keys, so
+//! its work does not grow with the consumers that have nothing to take or the messages that no consumer wants.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -7,12 +10,13 @@ use types::{ConsumerKey, Timestamp};
 use super::{DeliveryIndex, MATCH_ALL, MessageKey, Row, Table};
 use crate::{consumers::Consumer, steps::step};
 
-/// A consumer gets nothing that lies behind this many messages which it has declined, since each delivery passes over them.
+/// A consumer gets nothing that lies behind this many messages which it has declined, since each delivery skips them.
 const DECLINED_MAX: usize = 1024;
 
 /// The position of a message, and a consumer that has declined it.
 type Refusals = BTreeSet<(u64, ConsumerKey)>;
 
+/// The offers and the ready consumers, both by match key. A snapshot has neither.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Matcher {
     pub(super) offers: Table<Offer, 3>,
@@ -31,7 +35,7 @@ pub(super) struct Offer {
     position: u64,
 }
 
-/// A consumer. The least is served first.
+/// A consumer with capacity. The least is served first, so the order of the fields matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ReadyConsumer {
     priority: Reverse<i64>,
@@ -47,16 +51,17 @@ pub(crate) struct Subscriber {
     pub(crate) turn: u64,
     /// `None` without a selector.
     pub(crate) column: Option<u8>,
-    /// Ascending.
+    /// The match keys that it wants, ascending. Only [`MATCH_ALL`] without a selector.
     pub(crate) match_keys: Vec<u64>,
 }
 
-/// Returns the match key under which the ordered groups of a consumer are offered.
+/// Returns the match key under which the ordered groups of a consumer are offered. These keys lie between [`MATCH_ALL`] and
+/// those of columns.
 pub(super) fn owner_key(consumer: u64) -> u64 {
     MATCH_ALL + 1 + consumer
 }
 
-/// Undoes [`owner_key`].
+/// Undoes [`owner_key`]. For any other match key it returns a number that no consumer has.
 pub(super) fn owner_of(match_key: u64) -> u64 {
     match_key.wrapping_sub(MATCH_ALL + 1)
 }
@@ -141,6 +146,7 @@ impl DeliveryIndex {
     /// Removes a consumer. `unacked` has the positions of the messages by which it may own groups.
     pub(crate) fn unsubscribe(&mut self, consumer: u64, unacked: impl Iterator<Item = u64>, now: Timestamp) {
         self.set_has_capacity(consumer, false);
+        // The queue also calls this for `basic.get`, and for consumers that were cancelled before. Neither is a subscriber.
         if let Some(column) = self.subscribers.remove(&consumer).and_then(|subscriber| subscriber.column) {
             self.leave_column(column, now);
             if self.groups_owned.contains_key(&owner_key(consumer)) {
@@ -156,6 +162,7 @@ impl DeliveryIndex {
 
     /// Notes whether a consumer has capacity.
     pub(crate) fn set_has_capacity(&mut self, order: u64, has_capacity: bool) {
+        // Changes of capacity are reported when the queue is next served, and the consumer may be cancelled by then.
         let Some(subscriber) = self.subscribers.get(&order) else { return };
         let consumer = subscriber.as_ready(order);
         for match_key in subscriber.listed_keys(order, self.is_ordered) {
@@ -167,10 +174,10 @@ impl DeliveryIndex {
         }
     }
 
-    /// Puts a consumer that was served behind the others.
+    /// Puts the consumer that [`DeliveryIndex::next_match`] has just returned behind the others.
     pub(crate) fn rotate(&mut self, consumer: u64, has_capacity: bool) {
         let turn = self.take_turn();
-        let Some(subscriber) = self.subscribers.get_mut(&consumer) else { return };
+        let subscriber = self.subscribers.get_mut(&consumer).expect("only subscribers are matched");
         let before = subscriber.as_ready(consumer);
         subscriber.turn = turn;
         for match_key in subscriber.listed_keys(consumer, self.is_ordered) {
@@ -201,13 +208,15 @@ impl DeliveryIndex {
             if self.matcher.has_offer(match_key)
                 && let Some(mut found) = self.first_match(match_key, refusals)
             {
+                // Without selectors, all consumers that can take a message are listed under the same match key.
                 while !self.columns.is_empty()
                     && let Some(better) = self.better_match(found, refusals)
                 {
                     found = better;
                 }
                 let (consumer, position) = found;
-                return Some((self.subscribers.get(&consumer.order)?.key, position));
+                let subscriber = self.subscribers.get(&consumer.order).expect("`first_match` returns only subscribers");
+                return Some((subscriber.key, position));
             }
             self.matcher.pending_keys.pop_first();
         }
@@ -221,19 +230,21 @@ impl DeliveryIndex {
 
     /// Returns a consumer like this one that has capacity, if no free group is left for it.
     pub(super) fn idle_competitor(&self, consumer: u64) -> Option<u64> {
+        // `basic.get` is no subscriber, and a selector may have no values.
         let subscriber = self.subscribers.get(&consumer)?;
         let match_key = *subscriber.match_keys.first()?;
         let competitor = self.matcher.consumers_of(match_key).find(|other| other.order != consumer)?;
         (competitor.priority.0 >= subscriber.priority && !self.matcher.has_offer(match_key)).then_some(competitor.order)
     }
 
+    /// Returns the first ready consumer under a match key that has a message to take, and the position of that message.
     fn first_match(&self, match_key: u64, refusals: &Refusals) -> Option<(ReadyConsumer, u64)> {
         self.matcher.consumers_of(match_key).find_map(|consumer| {
+            // Ready consumers are subscribers, unless a damaged snapshot gave two consumers the same order. A restore does not
+            // check that for a queue that gets its index later.
             let Subscriber { key, match_keys, .. } = self.subscribers.get(&consumer.order)?;
-            Some((
-                consumer,
-                self.first_offer(consumer.order, match_keys, |position| !refusals.contains(&(position, *key)))?,
-            ))
+            let accepts = |position| !refusals.contains(&(position, *key));
+            Some((consumer, self.first_offer(consumer.order, match_keys, accepts)?))
         })
     }
 
@@ -254,6 +265,7 @@ impl DeliveryIndex {
             .filter(|(other, _)| *other < consumer)
     }
 
+    /// Returns the position of the best offer that a consumer accepts, among those it wants and those of its own groups.
     fn first_offer(&self, consumer: u64, wanted: &[u64], accepts: impl Fn(u64) -> bool) -> Option<u64> {
         let first = |match_key| {
             self.matcher.offers.with_first(match_key).take(DECLINED_MAX).find(|offer| accepts(offer.position))

@@ -14,6 +14,7 @@ impl DeliveryIndex {
         for backlog in self.group_backlogs.values_mut() {
             *backlog = GroupBacklog::new(backlog.turn, backlog.match_key, backlog.is_draining);
         }
+        // The clone shares the blocks of rows, and lets the loop change the index.
         for labelled in self.labelled.clone().iter() {
             match self.not_ready.get(&labelled.position) {
                 Some(state) if state.is_owned => self.group_backlogs.entry(labelled.group).or_default().unacked += 1,
@@ -22,12 +23,8 @@ impl DeliveryIndex {
             }
         }
         self.group_backlogs.retain(|_, backlog| !backlog.is_empty());
-        for owner in self
-            .group_backlogs
-            .values()
-            .filter(|backlog| backlog.unacked > 0 && !backlog.is_draining)
-            .filter_map(|backlog| backlog.match_key)
-        {
+        let owned = self.group_backlogs.values().filter(|backlog| backlog.unacked > 0 && !backlog.is_draining);
+        for owner in owned.filter_map(|backlog| backlog.match_key) {
             *self.groups_owned.entry(owner).or_default() += 1;
         }
         consumers.ring().for_each(|consumer| self.set_has_capacity(consumer.order, true));
@@ -74,6 +71,7 @@ impl DeliveryIndex {
         std::mem::take(&mut self.ready)
     }
 
+    /// Checks the index against its queue. A restore refuses a snapshot for which this fails.
     pub(crate) fn check(&self, queue: &Queue) -> Result<(), String> {
         self.ready.check()?;
         let present = self.labelled.iter().map(|row| row.position).filter(|at| !self.not_ready.contains_key(at));

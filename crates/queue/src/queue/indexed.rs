@@ -23,6 +23,7 @@ impl Queue {
     }
 
     pub(crate) fn label(&mut self, labels: &Labels) {
+        // Labels can come twice, from an earlier leader, or after the index has ended.
         let Some(index) = self.index.as_mut().filter(|index| index.round == labels.round) else { return };
         index.round.number += 1;
         if let Some(scan) = &labels.scan {
@@ -48,8 +49,8 @@ impl Queue {
         if self.index.is_none() {
             self.start_index();
         }
-        let column =
-            self.index.as_mut().and_then(|index| index.use_column(&selector.column)).ok_or(Refusal::TooManyNames)?;
+        let index = self.index.as_mut().expect("the queue had an index or has just got one");
+        let column = index.use_column(&selector.column).ok_or(Refusal::TooManyNames)?;
         self.attach(key, options, Some((column, &selector.values)), work);
         Ok(())
     }
@@ -93,6 +94,7 @@ impl Queue {
 
     /// Drops the columns that were idle for long enough, and the index if nothing needs it any more.
     pub(super) fn tidy_index(&mut self, now: Timestamp) {
+        // The timers of every queue call this, and most queues have no index.
         let Some(index) = &mut self.index else { return };
         index.drop_columns(now);
         if index.columns.is_empty() && self.config.grouping.is_none() {
@@ -122,17 +124,18 @@ impl Queue {
         }
     }
 
+    /// Gives offered messages to ready consumers until no pair is left. The queue must have an index.
     pub(super) fn serve_from_index(&mut self, work: &mut Work<'_>) {
         self.forget_buried(work);
-        let Some(mut index) = self.index.take() else { return };
+        let mut index = self.index.take().expect("`serve` has checked that there is an index");
         for (consumer, has_capacity) in self.consumers.take_ring_changes() {
             index.set_has_capacity(consumer, has_capacity);
         }
-        let has_waited = index.waits_for_labels;
+        let was_waiting = index.waits_for_labels;
         index.waits_for_labels = index.would_overtake(&self.lanes);
         if self.config.is_paused || index.waits_for_labels {
             index.clear_pending();
-        } else if has_waited {
+        } else if was_waiting {
             index.mark_all_pending();
         }
         let none = BTreeSet::new();
@@ -150,6 +153,7 @@ impl Queue {
             }
             index.rotate(order, consumer.capacity() > 0);
         }
+        // `rotate` has applied the changes that these deliveries caused.
         self.consumers.take_ring_changes();
         self.close_deliveries(served);
         self.index = Some(index);

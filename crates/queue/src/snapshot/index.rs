@@ -19,6 +19,7 @@ use crate::{
 const DECLINED_BIT: u64 = 1 << u8::BITS;
 
 pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
+    // A queue without groups and selectors has no index, and none of these items.
     let Some(index) = &queue.index else { return };
     out.item(TAG_INDEX, &[index.round.epoch, index.round.number, index.version, index.next_turn]);
     for (number, column) in &index.columns {
