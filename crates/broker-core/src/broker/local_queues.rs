@@ -42,7 +42,7 @@ impl Broker {
         if let Some(backend) = self.services.attached()
             && !commands.is_empty()
         {
-            backend.groups.submit(group, backend.registry.unheard(), 0, commands, Blob::default());
+            backend.groups.submit(group, backend.registry.unique_id(), 0, commands, Blob::default());
         }
     }
 }

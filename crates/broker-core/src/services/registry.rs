@@ -93,21 +93,21 @@ impl Registry {
 
     /// Opens a session for that channel of the connection with that mailbox.
     pub(crate) fn open(&self, mailbox: Arc<Mailbox>, channel: u16) -> SessionId {
-        let session = self.unheard();
+        let session = self.unique_id();
         self.shard(session).lock().insert(session.serial, Recipient::Channel(mailbox, channel));
         session
     }
 
     /// Opens a session for a part of the broker itself.
     pub(crate) fn open_listener(&self, listener: Arc<dyn Listener>) -> SessionId {
-        let session = self.unheard();
+        let session = self.unique_id();
         self.shard(session).lock().insert(session.serial, Recipient::Listener(listener));
         session
     }
 
     /// Opens a session for a task that waits for the answers to one chunk, whatever its token.
     pub(crate) fn open_waiter(&self) -> (SessionId, oneshot::Receiver<ChunkReplies>) {
-        let session = self.unheard();
+        let session = self.unique_id();
         let (sender, receiver) = oneshot::channel();
         self.shard(session).lock().insert(session.serial, Recipient::Waiter(Some(sender)));
         (session, receiver)
@@ -118,8 +118,8 @@ impl Registry {
         self.shard(session).lock().remove(&session.serial);
     }
 
-    /// Makes up a session whose answers nobody hears.
-    pub(crate) fn unheard(&self) -> SessionId {
+    /// Returns a new session id without opening the session, so answers to it are dropped. Transactions take their ids from it too.
+    pub(crate) fn unique_id(&self) -> SessionId {
         SessionId { node: self.node, serial: self.next_serial() }
     }
 

@@ -91,7 +91,7 @@ pub(crate) enum Progress {
 impl AtomicCommit {
     pub(crate) fn new(services: &Services, plan: Plan) -> Self {
         let Plan { queues, settlements, departed, required, size, fits_one_entry } = plan;
-        let unique = services.registry().unheard();
+        let unique = services.registry().unique_id();
         let mut groups: Vec<GroupId> = queues.keys().copied().collect();
         // A decision on this node saves a hop.
         groups.sort_by_cached_key(|group| !services.groups().is_leader(*group));
