@@ -19,6 +19,7 @@ pub(crate) type Key = (u64, u64);
 
 /// Most rows in a block. A change moves or scans up to that many, and a block costs about 200 bytes beside them.
 const BLOCK_ROWS: usize = 128;
+const _: () = assert!(BLOCK_ROWS < 255, "a block counts its rows in a byte, and has one more before it is split");
 /// The column with a row's deadline, in collections that have deadlines. Zero stands for none.
 const DEADLINE: usize = 2;
 

@@ -19,7 +19,8 @@ pub(super) struct Block<const N: usize> {
     widths: [u8; N],
     /// Size of a row. Unit: bytes.
     stride: u8,
-    len: usize,
+    /// One byte is enough, and shares a word with the widths and the stride.
+    len: u8,
     bytes: Vec<u8>,
 }
 
@@ -42,14 +43,15 @@ impl<const N: usize> Block<N> {
         }
         let stride = widths.iter().sum();
         let bytes = vec![0; rows.len() * usize::from(stride) + PADDING];
-        let mut block = Block { earliest: None, bases, widths, stride, len: rows.len(), bytes };
+        let len = u8::try_from(rows.len()).expect("a block is split when it exceeds `BLOCK_ROWS`");
+        let mut block = Block { earliest: None, bases, widths, stride, len, bytes };
         rows.iter().enumerate().for_each(|(at, row)| block.write(at, row));
         block
     }
 
     /// Number of rows.
     pub(super) fn len(&self) -> usize {
-        self.len
+        usize::from(self.len)
     }
 
     /// The key of a row.
@@ -61,29 +63,29 @@ impl<const N: usize> Block<N> {
 
     /// The rows from this one on.
     pub(super) fn rows_from(&self, first: usize) -> impl Iterator<Item = [u64; N]> + '_ {
-        (first..self.len).map(|at| self.row(at))
+        (first..self.len()).map(|at| self.row(at))
     }
 
     /// Where the row with this key is, or else where it belongs.
     pub(super) fn search(&self, key: Key) -> Result<usize, usize> {
         let at = self.count_below(key);
-        if at < self.len && self.key(at) == key { Ok(at) } else { Err(at) }
+        if at < self.len() && self.key(at) == key { Ok(at) } else { Err(at) }
     }
 
     /// Where the first row is whose first column is `first`.
     pub(super) fn search_first(&self, first: u64) -> Option<usize> {
         let at = self.count_below((first, 0));
-        (at < self.len && self.read(self.offset(at), 0) == first).then_some(at)
+        (at < self.len() && self.read(self.offset(at), 0) == first).then_some(at)
     }
 
     /// The number of rows with a lower key.
     pub(super) fn count_below(&self, key: Key) -> usize {
         // Queues mostly work at their heads.
-        if self.len == 0 || !self.is_below(0, key) {
+        if self.len() == 0 || !self.is_below(0, key) {
             return 0;
         }
         let mut last_below = 0;
-        let mut left = self.len;
+        let mut left = self.len();
         while left > 1 {
             let middle = last_below + left / 2;
             last_below = std::hint::select_unpredictable(self.is_below(middle, key), middle, last_below);
@@ -103,20 +105,20 @@ impl<const N: usize> Block<N> {
     /// The least value of a column that is not zero, with the key of the first row that has it.
     pub(super) fn least(&self, column: usize) -> Option<(u64, Key)> {
         let before: usize = self.widths[..column].iter().copied().map(usize::from).sum();
-        let values = (0..self.len).map(|at| (self.read(self.offset(at) + before, column), at));
+        let values = (0..self.len()).map(|at| (self.read(self.offset(at) + before, column), at));
         values.filter(|(value, _)| *value != 0).min().map(|(value, at)| (value, self.key(at)))
     }
 
     /// Inserts a row before the one at `at`.
     pub(super) fn insert(&mut self, at: usize, row: &[u64; N]) {
         if (0..N).any(|column| row[column].wrapping_sub(self.bases[column]) > mask(self.widths[column])) {
-            let mut rows = Vec::with_capacity(self.len + 1);
+            let mut rows = Vec::with_capacity(self.len() + 1);
             rows.extend(self.rows_from(0));
             rows.insert(at, *row);
             *self = Block { earliest: self.earliest, ..Block::pack(&rows) };
             return;
         }
-        let (start, end, stride) = (self.offset(at), self.offset(self.len), usize::from(self.stride));
+        let (start, end, stride) = (self.offset(at), self.offset(self.len()), usize::from(self.stride));
         if self.bytes.capacity() < self.bytes.len() + stride {
             self.bytes.reserve_exact(GROWTH_ROWS * stride);
         }
@@ -133,7 +135,7 @@ impl<const N: usize> Block<N> {
         let row = self.row(at);
         self.bytes.drain(self.offset(at)..self.offset(at + 1));
         self.len -= 1;
-        if self.bytes.capacity() > self.offset(2 * self.len + GROWTH_ROWS) + PADDING {
+        if self.bytes.capacity() > self.offset(2 * self.len() + GROWTH_ROWS) + PADDING {
             self.bytes.shrink_to_fit();
         }
         row
