@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::{paths, rocksdb, shared_target, shell};
+use crate::{install, paths, rocksdb, shared_target, shell};
 
 /// Variables that `cargo run` sets for the package of this task. They are removed, so that a cargo that the task starts
 /// does not take them for its own.
@@ -60,20 +60,26 @@ fn prepared(mut command: Command, root: &Path, args: &[&str]) -> Result<Command>
             command.env_remove(&name);
         }
     }
-    rocksdb::link(root, &mut command)?;
-    // What users get has the allocator that Cargo.lock names.
+    // What users get is built from the sources that Cargo.lock names.
     let is_shipped = args.windows(2).any(|pair| pair == ["--profile", "dist"]);
-    if !is_shipped {
-        link_system_jemalloc(&mut command);
+    if is_shipped {
+        rocksdb::link_compiled(root, &mut command, env::consts::ARCH)?;
+    } else {
+        rocksdb::link(root, &mut command)?;
+        link_system_libraries(&mut command);
     }
     Ok(command)
 }
 
-/// Links Debian's jemalloc where it is installed, as it is for RocksDB's headers. That saves compiling it.
-fn link_system_jemalloc(command: &mut Command) {
-    let library = PathBuf::from(format!("/usr/lib/{}-linux-gnu/libjemalloc_pic.a", env::consts::ARCH));
-    if env::var_os(JEMALLOC).is_none() && library.is_file() {
+/// Links Debian's jemalloc and zstd where they are installed, which saves compiling them.
+fn link_system_libraries(command: &mut Command) {
+    if let Some(library) = install::JEMALLOC.find()
+        && env::var_os(JEMALLOC).is_none()
+    {
         command.env(JEMALLOC, library);
+    }
+    if install::ZSTD.find().is_some() && shell::which("pkg-config").is_some() {
+        command.env("ZSTD_SYS_USE_PKG_CONFIG", "1");
     }
 }
 
@@ -103,7 +109,7 @@ pub fn build_broker(root: &Path) -> Result<PathBuf> {
 /// # Errors
 /// As [`build_broker`].
 pub fn build_dist(root: &Path) -> Result<PathBuf> {
-    rocksdb::ensure(root)?;
+    rocksdb::compile(root, env::consts::ARCH)?;
     run(root, &["build", "--profile", "dist", "--locked", "--package", BROKER, "--bin", BROKER])?;
     Ok(paths::target()?.join("dist").join(BROKER))
 }

@@ -72,7 +72,7 @@ fn build_static(root: &Path, arch: &str, flag: Option<&Rustflag>) -> Result<Path
     if is_foreign {
         install_compilers(arch)?;
     }
-    rocksdb::ensure_for(root, arch)?;
+    rocksdb::compile(root, arch)?;
     let folder = root.join("target/static").join(if is_foreign { arch } else { "" });
     fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let linker = folder.join("linker.sh");
@@ -92,7 +92,7 @@ fn build_static(root: &Path, arch: &str, flag: Option<&Rustflag>) -> Result<Path
     }
     build.args(["--", "-C", "target-feature=+crt-static", "-C", &linker, "-C", "linker-flavor=gcc"]);
     if is_foreign {
-        rocksdb::link_for(root, &mut build, arch)?;
+        rocksdb::link_compiled(root, &mut build, arch)?;
         build.env("LINKED_BY", format!("{arch}-linux-gnu-gcc"));
         let headers = format!("--sysroot=/usr/{arch}-linux-gnu -I/usr/{arch}-linux-gnu/include");
         build.env(format!("BINDGEN_EXTRA_CLANG_ARGS_{}", triple.replace('-', "_")), headers);

@@ -26,11 +26,36 @@ const LIBCLANG_FOLDERS: [&str; 9] = [
     "/Applications/Xcode.app/Contents/Developer/Toolchains/XcodeDefault.xctoolchain/usr/lib",
 ];
 
-/// Installs what the build of RocksDB needs, as far as it is missing.
+/// A C library of Debian that saves compiling a crate's own copy. What is shipped does not use it.
+pub(crate) struct SystemLibrary {
+    package: &'static str,
+    /// A file of the package, relative to the machine's folder of libraries.
+    file: &'static str,
+}
+
+/// The allocator. Its package also has the headers that RocksDB needs.
+pub(crate) const JEMALLOC: SystemLibrary = SystemLibrary { package: "libjemalloc-dev", file: "libjemalloc_pic.a" };
+/// The compression of backups.
+pub(crate) const ZSTD: SystemLibrary = SystemLibrary { package: "libzstd-dev", file: "pkgconfig/libzstd.pc" };
+
+impl SystemLibrary {
+    /// Returns the path of its file, if it is installed.
+    pub(crate) fn find(&self) -> Option<PathBuf> {
+        let file = Path::new(&format!("/usr/lib/{}-linux-gnu", env::consts::ARCH)).join(self.file);
+        file.is_file().then_some(file)
+    }
+}
+
+/// Installs the packages of [`missing_build_tools`].
 ///
 /// # Errors
 /// When something is missing and cannot be installed here.
 pub fn build_tools() -> Result<()> {
+    install(&missing_build_tools())
+}
+
+/// Returns the Debian packages that a build lacks. Optional ones count only where installing them needs no password.
+pub fn missing_build_tools() -> Vec<&'static str> {
     let mut packages = Vec::new();
     if !libclang_is_there() {
         packages.push("libclang-dev");
@@ -41,7 +66,20 @@ pub fn build_tools() -> Result<()> {
     if env::var_os("CXX").is_none() && shell::which("c++").is_none() && shell::which("g++").is_none() {
         packages.push("g++");
     }
-    install(&packages)
+    // A user who is asked for a password anyway gets them too.
+    if is_debian() && (is_root() || !packages.is_empty()) {
+        let missing = [JEMALLOC, ZSTD].into_iter().filter(|library| library.find().is_none());
+        packages.extend(missing.map(|library| library.package));
+    }
+    packages
+}
+
+fn is_debian() -> bool {
+    Path::new("/etc/debian_version").exists() && shell::which("apt-get").is_some()
+}
+
+fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
 }
 
 /// Installs Debian packages. On other systems, or without the rights, it fails and says what to install.
@@ -53,9 +91,8 @@ pub fn install(packages: &[&str]) -> Result<()> {
         return Ok(());
     }
     let names = packages.join(" ");
-    let debian = Path::new("/etc/debian_version").exists() && shell::which("apt-get").is_some();
-    let root = shell::capture(Command::new("id").arg("-u"))?.trim() == "0";
-    if !debian || !(root || shell::which("sudo").is_some()) {
+    let root = is_root();
+    if !is_debian() || !(root || shell::which("sudo").is_some()) {
         bail!("please install (names as in Debian): {names}");
     }
     println!("installing {names}");

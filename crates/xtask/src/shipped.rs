@@ -52,7 +52,8 @@ pub(crate) fn check_cargo_install(root: &Path) -> Result<()> {
     let target = paths::target()?.join("installed");
     clean_workspace_crates(root, &target)?;
     install.arg("--target-dir").arg(target).arg("--root").arg(folder.join("cargo"));
-    rocksdb::link(root, &mut install)?;
+    rocksdb::compile(root, env::consts::ARCH)?;
+    rocksdb::link_compiled(root, &mut install, env::consts::ARCH)?;
     shell::run(install.current_dir(&folder))?;
     run_cluster("cargo install --git", &folder.join("cargo/bin").join(cargo::BROKER))
 }

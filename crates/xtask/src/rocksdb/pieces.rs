@@ -21,7 +21,7 @@ use crate::{cargo, install, shell};
 
 /// The version of librocksdb-sys whose build script the flags below follow. When `Cargo.lock` names another one,
 /// compare the two scripts, change the flags, and then this; until then cargo builds the library.
-const KNOWN: &str = "0.19.0+11.8.1";
+pub(super) const KNOWN: &str = "0.19.0+11.8.1";
 /// The amount of source text at which a piece is full. Unit: bytes.
 const PIECE_BYTES: u64 = 400_000;
 /// The memory that a compiler needs for one piece. Unit: bytes.
@@ -75,18 +75,18 @@ struct Piece {
     bytes: u64,
 }
 
+/// Returns whether [`FLAGS`] are right for this version of librocksdb-sys on this machine.
+pub(super) fn is_known(version: &str) -> bool {
+    cfg!(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64")) && version == KNOWN
+}
+
 /// Builds the library in `work`; returns its path. Objects that an interrupted build has left there are used.
 ///
 /// # Errors
 /// When the library cannot be built in pieces on this machine.
 pub(super) fn build(root: &Path, version: &str, work: &Path, arch: &str) -> Result<PathBuf> {
-    let is_known = cfg!(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"));
-    let flags = processor(arch).filter(|_| is_known).context("the flags for this system are not known")?;
-    ensure!(version == KNOWN, "the flags for version {version} are not known");
-    if !Path::new("/usr/include/jemalloc/jemalloc.h").exists() {
-        install::install(&["libjemalloc-dev"])?;
-    }
-    let sources = Sources::find(root, flags, arch)?;
+    ensure!(is_known(version), "the flags for version {version} on this system are not known");
+    let sources = Sources::find(root, arch)?;
     let pieces = sources.pieces()?;
     let jobs = jobs(thread::available_parallelism().map_or(1, usize::from), memory_available());
     println!("compiling RocksDB, once on this machine: {} pieces, {jobs} at a time", pieces.len());
@@ -104,7 +104,7 @@ fn tool(name: &str, arch: &str) -> String {
 }
 
 /// The folders in which cargo has unpacked the crates with the sources.
-struct Sources {
+pub(super) struct Sources {
     rocksdb: PathBuf,
     lz4: PathBuf,
     /// The arguments for the processor.
@@ -114,7 +114,11 @@ struct Sources {
 
 impl Sources {
     /// Finds the folders; cargo downloads crates that are not there yet.
-    fn find(root: &Path, flags: &'static [&'static str], arch: &str) -> Result<Self> {
+    pub(super) fn find(root: &Path, arch: &str) -> Result<Self> {
+        let flags = processor(arch).with_context(|| format!("the flags for {arch} are not known"))?;
+        if !Path::new("/usr/include/jemalloc/jemalloc.h").exists() {
+            install::install(&["libjemalloc-dev"])?;
+        }
         let mut command = cargo::command(root, &["metadata", "--locked", "--format-version", "1"])?;
         let metadata: Value = serde_json::from_str(&shell::capture(&mut command)?)?;
         let folder = |name: &str| {
@@ -144,7 +148,7 @@ impl Sources {
     }
 
     /// The compiler's command line, without the file to compile.
-    fn compiler(&self) -> Command {
+    pub(super) fn compiler(&self) -> Command {
         let named = env::var_os("CXX").filter(|_| self.arch == env::consts::ARCH);
         let there = || if shell::which("g++").is_some() { tool("g++", &self.arch) } else { "c++".to_owned() };
         let mut compiler = Command::new(named.unwrap_or_else(|| there().into()));
