@@ -59,7 +59,7 @@ pub(crate) fn run(args: &BatchArgs) -> Result<bool> {
             scope.spawn(move || work(args, next, begin, &sender));
         }
         drop(sender);
-        gather(args, &next, begin, ended.iter())
+        gather(&next, begin, ended.iter())
     })?;
     for ended in &failed {
         print!("\n{}", ended.text);
@@ -85,12 +85,7 @@ fn work(args: &BatchArgs, next: &AtomicU64, begin: Instant, sender: &std::sync::
     }
 }
 
-fn gather(
-    args: &BatchArgs,
-    next: &AtomicU64,
-    begin: Instant,
-    all: impl Iterator<Item = Result<Ended>>,
-) -> Result<Vec<Ended>> {
+fn gather(next: &AtomicU64, begin: Instant, all: impl Iterator<Item = Result<Ended>>) -> Result<Vec<Ended>> {
     let (mut count, mut failed, mut printed) = (0_u64, Vec::new(), Instant::now());
     let (mut damage, mut damaged_seeds) = (Counts::default(), 0_u64);
     for ended in all {

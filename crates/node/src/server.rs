@@ -144,7 +144,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
 fn request_handlers(
     config: &Config,
     broker: &Arc<Broker>,
-    links: &Arc<links::Links>,
+    links: &Arc<Links>,
     turn: &Arc<ImportProgress>,
     statistics: &Arc<Statistics>,
 ) -> RequestHandlers {

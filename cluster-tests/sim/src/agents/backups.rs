@@ -18,7 +18,7 @@ use storage::{
     sim::{SimStore, SyncMode},
 };
 use tokio::{task::spawn_local, time::sleep};
-use types::{Blob, FieldTable, FieldValue, GroupId, MessageRecord, MessageRef, NodeId};
+use types::{Blob, FieldTable, FieldValue, GroupId, MessageRecord, MessageRef};
 
 use super::{AGAIN, Agent};
 use crate::{
@@ -135,7 +135,7 @@ async fn operator(mut agent: Agent) {
     }
 }
 
-pub(crate) async fn download(cut: BoxFuture<Result<Backup, BackupError>>) -> Result<Vec<u8>, BackupError> {
+pub(crate) async fn download(cut: replication::BoxFuture<Result<Backup, BackupError>>) -> Result<Vec<u8>, BackupError> {
     let mut backup = cut.await?;
     let mut archive = backup.manifest().encode().to_vec();
     while let Some(frames) = backup.next_frames().await? {

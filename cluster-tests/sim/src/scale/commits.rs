@@ -1,6 +1,6 @@
 //! Counts the log entries of a commit: one within a group, and at most 2n + 2 over n groups.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use amqp_codec::methods::{Method, basic, tx};
 use anyhow::{Result, bail, ensure};

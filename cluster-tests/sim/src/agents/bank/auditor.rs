@@ -1,6 +1,6 @@
 //! Audits restored backups while the bank is open, and the queues themselves after it has closed.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use amqp_codec::methods::{Method, queue};
 use rand::Rng;

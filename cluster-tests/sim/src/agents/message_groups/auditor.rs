@@ -1,6 +1,6 @@
 //! An operator who takes backups and restores them. Each must have the confirmed messages that no consumer has acknowledged.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use rand::Rng;
 use replication::RequestHandlers;
