@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 59] = [
+const TARGETS: [&str; 60] = [
     "amqp091_client",
     "amqp10_client",
     "amqp10_codec",
@@ -76,6 +76,7 @@ const TARGETS: [&str; 59] = [
     "queue",
     "quorate",
     "replication",
+    "replication_core",
     "routing",
     "stomp_codec",
     "storage",
@@ -156,9 +157,16 @@ fn understood(filter: &str) -> anyhow::Result<String> {
     Ok(parts.into_iter().flat_map(with_moved_modules).collect::<Vec<_>>().join(","))
 }
 
-/// Applies a directive for a module of `broker` to where that module is. The target `broker` alone is a prefix of
-/// `broker_core`, and needs no translation.
+/// Applies a directive for a module of `broker` or `replication` to where that module is. These targets alone are prefixes of
+/// `broker_core` and `replication_core`, and need no translation.
 fn with_moved_modules(directive: String) -> Vec<String> {
+    if let Some(module) = directive.strip_prefix("replication::") {
+        let moved = match module.strip_prefix("node") {
+            Some(rest) => format!("replication_core::host{rest}"),
+            None => format!("replication_core::{module}"),
+        };
+        return vec![directive, moved];
+    }
     let Some(module) = directive.strip_prefix("broker::") else { return vec![directive] };
     match module.strip_prefix("connection") {
         Some(rest) => vec![format!("broker_core::client{rest}"), format!("broker_core::session{rest}")],
@@ -216,7 +224,8 @@ mod tests {
             ("None", "off"),
             ("info; replication = debug", "info,replication=debug"),
             ("info,amqp-server=critical", "info,amqp_server=error"),
-            ("replication::node", "replication::node"),
+            ("replication::node", "replication::node,replication_core::host"),
+            ("replication::raft=debug", "replication::raft=debug,replication_core::raft=debug"),
             ("broker", "broker"),
             ("broker::dead_letter=debug", "broker_core::dead_letter=debug"),
             ("broker::connection::log=warn", "broker_core::client::log=warn,broker_core::session::log=warn"),

@@ -4,9 +4,7 @@
 
 use std::process::ExitCode;
 
-/// One allocator for Rust and for RocksDB's C++.
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+use allocator as _;
 
 fn main() -> ExitCode {
     quorate::main()

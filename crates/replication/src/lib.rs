@@ -7,44 +7,18 @@
 //! Exclusive and non-durable queues are not replicated: they live in one node's memory, behind the same trait,
 //! [`Groups`].
 //!
-//! Architecture invariant: no other crate names openraft, and this one knows no AMQP.
+//! Architecture invariant: only this crate and `replication-core` name openraft, and neither knows AMQP.
 //!
-//! The crate is divided into modules, each of which uses those before it and none after it (`cargo xtask tidy` checks
-//! that):
+//! `replication-core` has what a message passes. This crate has the operations that are rare, and is not optimised for the
+//! local cluster:
 //!
 //! | Module | What it contains |
 //! |---|---|
-//! | files directly in `src/` | what all share: the API, settings, clocks, Raft's types, the layout of log entries, message bodies |
-//! | `peers` | the streams to the other nodes, and what is known of those nodes |
-//! | `raft` | the replica of one group |
-//! | `meta` | this node's copy of the metadata, which every node follows |
-//! | `queues` | the groups that have queues in them |
 //! | `cluster` | founding and joining a cluster, moving replicas, recovery after a lost majority |
-//! | `node` | [`Replication`], the handle that the broker calls, and how a node starts and stops |
+//! | `node` | [`Replication`], the handle that the broker calls; how a node starts and stops; backups, scrubs and moves of queues |
 
-pub mod api;
-mod blocking;
-mod bodies;
-pub mod clock;
 mod cluster;
-mod config;
-mod environment;
-#[cfg(feature = "fuzzing")]
-pub mod fuzzing;
-#[cfg(test)]
-mod golden;
-pub mod injected_bugs;
-mod log_codec;
-mod machine;
-mod meta;
-pub mod metrics;
 mod node;
-mod peers;
-mod queues;
-mod raft;
-mod raft_types;
-mod rounds;
-mod witness;
 
 #[expect(deprecated, reason = "a released path")]
 pub use api::PeerAnswer;
@@ -63,18 +37,21 @@ pub use cluster::{
     recover::{RecoverError, Recovered, members_up_in, recover_lost_majority, recover_with_survivors},
     restore::{self},
 };
-pub use config::{Checkpoints, Config, Founder, Hints, Hold, Scrub, Timers};
-pub use environment::{Environment, GroupThreads, Listening, Network, PeerTls, Tcp};
 #[doc(no_inline)]
 pub use injected_bugs as mutation;
-pub use meta::members::OwnState;
 pub use node::{
     Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, DiskReport, Disks, GroupRecovery,
     GroupStatus, IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MemberVersion, MoveTarget,
     NodeStatus, RecoveryPlan, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, ScrubProgress,
     ScrubStatus, StartError, StuckReplicas, UpgradeStatus,
 };
-pub use peers::history::Reverted;
 pub use proto::requests;
-pub use queues::settings::{create_command, queue_config};
-pub use witness::{EntryId, MachineState, Witness};
+pub use replication_core::config::{Checkpoints, Config, Founder, Hints, Hold, Scrub, Timers};
+pub use replication_core::environment::{Environment, GroupThreads, Listening, Network, PeerTls, Tcp};
+#[cfg(feature = "fuzzing")]
+pub use replication_core::fuzzing;
+pub use replication_core::meta::members::OwnState;
+pub use replication_core::peers::history::Reverted;
+pub use replication_core::queues::settings::{create_command, queue_config};
+pub use replication_core::witness::{EntryId, MachineState, Witness};
+pub use replication_core::{api, clock, injected_bugs, metrics};

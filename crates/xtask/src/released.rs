@@ -49,9 +49,14 @@ impl Build {
                 "--config=profile.test.debug-assertions=false",
                 "--config=profile.test.overflow-checks=false",
             ],
-            Build::Optimised => {
-                &["--workspace", "--features=tokio/full,tokio/test-util", "--config=profile.dev.incremental=false"]
-            }
+            Build::Optimised => &[
+                "--workspace",
+                "--features=tokio/full,tokio/test-util",
+                "--config=profile.dev.incremental=false",
+                // In the releases, messages pass this crate, and the allocator is in `quorate`.
+                "--config=profile.dev.package.replication.opt-level=3",
+                "--config=profile.dev.package.quorate.opt-level=1",
+            ],
         }
     }
 }

@@ -97,7 +97,9 @@ fn under_policy(definition: &FieldTable) -> [Fields; 3] {
 /// Returns the code, without comments and tests, of the broker's and the replication's files that obtain settings.
 fn readers() -> String {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let (mut paths, mut code) = (vec![crates.join("broker-core/src"), crates.join("replication/src")], String::new());
+    let mut paths =
+        Vec::from(["broker-core/src", "replication-core/src", "replication/src"].map(|src| crates.join(src)));
+    let mut code = String::new();
     while let Some(path) = paths.pop() {
         if path.is_dir() {
             paths.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));

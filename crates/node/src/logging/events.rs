@@ -25,8 +25,9 @@ fn kind(target: &str, level: Level, text: &str) -> Option<Kind> {
         audit::TARGET if text == "change" => Some(Kind::Change),
         audit::TARGET => trouble(Kind::Login),
         "replication" if module.starts_with("node::resources") => Some(Kind::Alarm),
-        "replication" if text.contains("leader") || text.contains("leads") => Some(Kind::Leaders),
+        "replication" | "replication_core" if text.contains("leader") || text.contains("leads") => Some(Kind::Leaders),
         "replication" if module.starts_with("cluster") || module.starts_with("node") => Some(Kind::Cluster),
+        "replication_core" if module.starts_with("host") => Some(Kind::Cluster),
         "broker_core" if text.starts_with("publishers are") => Some(Kind::Alarm),
         "broker_core" if module.starts_with("client") || module.starts_with("session") => trouble(Kind::Connections),
         "amqp_server" => trouble(Kind::Connections),
@@ -37,8 +38,8 @@ fn kind(target: &str, level: Level, text: &str) -> Option<Kind> {
         "management" if module == "api::caller" => None,
         "quorate" => Some(Kind::Node),
         "storage" | "tls" => trouble(Kind::Node),
-        "replication" | "broker_core" | "protocol_amqp10" | "protocol_mqtt" | "protocol_stomp" | "protocol_zeromq"
-        | "protocol_stream" | "links" | "management" | "telemetry" => trouble(Kind::Other),
+        "replication" | "replication_core" | "broker_core" | "protocol_amqp10" | "protocol_mqtt" | "protocol_stomp"
+        | "protocol_zeromq" | "protocol_stream" | "links" | "management" | "telemetry" => trouble(Kind::Other),
         _ => None,
     }
 }
@@ -54,9 +55,14 @@ mod tests {
             ("audit", Level::WARN, "change", Some(Kind::Change)),
             ("audit", Level::INFO, "login", None),
             ("audit", Level::WARN, "login", Some(Kind::Login)),
-            ("replication::node::links", Level::WARN, "peer is down", Some(Kind::Cluster)),
-            ("replication::queues::shard", Level::INFO, "this node no longer leads the group", Some(Kind::Leaders)),
-            ("replication::raft::state_machine", Level::INFO, "snapshot installed", None),
+            ("replication_core::host::links", Level::WARN, "peer is down", Some(Kind::Cluster)),
+            (
+                "replication_core::queues::shard",
+                Level::INFO,
+                "this node no longer leads the group",
+                Some(Kind::Leaders),
+            ),
+            ("replication_core::raft::state_machine", Level::INFO, "snapshot installed", None),
             ("broker_core::broker", Level::WARN, "publishers are blocked", Some(Kind::Alarm)),
             ("broker_core::client::log", Level::INFO, "client connected", None),
             ("broker_core::client::log", Level::WARN, "client refused", Some(Kind::Connections)),

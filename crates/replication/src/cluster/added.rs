@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::Placement;
-use storage::{GroupState, LogStore};
-use types::{GroupId, NodeId};
-
-use crate::{
+use replication_core::{
     log_codec,
     raft::retained_vote::{Promise, PromiseError},
     raft_types::{Entry, Membership, Vote},
 };
+use storage::{GroupState, LogStore};
+use types::{GroupId, NodeId};
 
 /// Key of the number of shard groups. It is needed before the metadata is open.
 const SHARDS: &str = "shards";

@@ -5,11 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use capabilities::Capability;
 use metadata::{Cluster, ClusterCommand, Observed, Plan};
-use tokio::time::Instant;
-use types::NodeId;
-
-use crate::{
-    cluster::moves::Moves,
+use replication_core::{
     config::Timers,
     meta::{
         machine::MetaMachine,
@@ -20,107 +16,116 @@ use crate::{
         liveness::{Liveness, Verdict},
     },
 };
+use tokio::time::Instant;
+use types::NodeId;
+
+use crate::cluster::moves::Moves;
 
 /// Pause between two steps of placing replicas.
 const STEP_PAUSE: Duration = Duration::from_millis(500);
 /// Pause before a step that only evens the load.
 const BALANCE_PAUSE: Duration = Duration::from_secs(3);
 
-impl Chores for Supervisor<MetaMachine, Moves> {
-    async fn lead(&mut self) {
+type MetaSupervisor = Supervisor<MetaMachine, Moves>;
+
+impl Chores<MetaMachine> for Moves {
+    async fn lead(supervisor: &mut MetaSupervisor) {
         // First what clients wait for: a change of the voters may take seconds.
-        self.forget_memory().await;
+        forget_memory(supervisor).await;
         // Nodes that have no vote follow the metadata all the same.
-        let members: BTreeSet<NodeId> = self.meta.members().nodes().into_iter().collect();
-        self.reconfigure(|_| members.clone()).await;
-        self.place().await;
+        let members: BTreeSet<NodeId> = supervisor.meta.members().nodes().into_iter().collect();
+        supervisor.reconfigure(|_| members.clone()).await;
+        place(supervisor).await;
     }
 }
 
-impl Supervisor<MetaMachine, Moves> {
-    /// Takes the next step in changing members and placements, if one is due.
-    async fn place(&mut self) {
-        let cluster = self.meta.members().cluster();
-        let observed = self.observe(&cluster);
-        let zones = self.meta.read().zones().clone();
-        let Plan::Do(step) = cluster.plan_in(&zones, &observed) else { return };
-        let pause = if step.is_balance { BALANCE_PAUSE } else { STEP_PAUSE };
-        if self.duty.stepped_at.is_some_and(|at| at.elapsed() < pause) {
-            return;
-        }
-        self.duty.stepped_at = Some(Instant::now());
-        // The founders are recorded with the first change. The step is planned again then, or if there is no answer.
-        if let Some(record) = self.meta.members().record_command() {
-            self.meta.propose(&metadata::Command::Cluster(record)).await.ok();
-            return;
-        }
-        let command = match step.command {
-            ClusterCommand::Remove { node, .. } => {
-                let heir = Some(metadata::Home { node: self.node, boot: self.boot });
-                ClusterCommand::Remove { node, heir }
-            }
-            ClusterCommand::Abandon { node, to, .. } => {
-                tracing::warn!(
-                    node = self.meta.members().name(node),
-                    "the queues with their only replica on this lost disk start again without messages"
-                );
-                ClusterCommand::Abandon { node, to, heir: Some(metadata::Home { node: self.node, boot: self.boot }) }
-            }
-            command => command,
-        };
-        let change = in_words(&cluster, &command);
-        match self.meta.propose(&metadata::Command::Cluster(command)).await {
-            Ok(metadata::Reply::Refused(refusal)) => {
-                tracing::warn!(reason = refusal.reply_text(), "the metadata group refused a change of the cluster");
-            }
-            Ok(_) => tracing::info!(change, "changing the cluster"),
-            // Unanswered, it is planned again.
-            Err(_) => {}
-        }
+/// Takes the next step in changing members and placements, if one is due.
+async fn place(supervisor: &mut MetaSupervisor) {
+    let cluster = supervisor.meta.members().cluster();
+    let observed = observe_as_leader(supervisor, &cluster);
+    let zones = supervisor.meta.read().zones().clone();
+    let Plan::Do(step) = cluster.plan_in(&zones, &observed) else { return };
+    let pause = if step.is_balance { BALANCE_PAUSE } else { STEP_PAUSE };
+    if supervisor.duty.stepped_at.is_some_and(|at| at.elapsed() < pause) {
+        return;
     }
-
-    fn observe(&mut self, cluster: &Cluster) -> Observed {
-        let mut observed = observe(self.node, cluster, &self.liveness, &self.group.health, &self.timers);
-        let caught_up = |node: &NodeId| *node == self.node || self.group.is_caught_up(*node);
-        observed.caught_up = cluster.members.keys().copied().filter(caught_up).collect();
-        if self.meta.read().has(Capability::QueueMoves) {
-            observed.groups_per_node = self.groups_per_node;
-        }
-        self.kept.look(cluster, &mut observed, Instant::now());
-        observed
+    supervisor.duty.stepped_at = Some(Instant::now());
+    // The founders are recorded with the first change. The step is planned again then, or if there is no answer.
+    if let Some(record) = supervisor.meta.members().record_command() {
+        supervisor.meta.propose(&metadata::Command::Cluster(record)).await.ok();
+        return;
     }
-
-    /// Removes from the metadata what lived in the memory of nodes that are gone or were started anew.
-    async fn forget_memory(&self) {
-        let members: BTreeSet<NodeId> = self.meta.members().nodes().into_iter().collect();
-        let is_gone = |node| self.meta.members().is_gone(node);
-        let homes: Vec<metadata::Home> = {
-            let machine = self.meta.read();
-            machine.local_homes().filter(|home| members.contains(&home.node) || is_gone(home.node)).collect()
-        };
-        for home in homes {
-            let last = if home.node == self.node {
-                (home.boot < self.boot).then(|| self.boot.saturating_sub(1))
-            } else if is_gone(home.node) {
-                // It declared something while it was being removed.
-                Some(home.boot)
-            } else {
-                match self.liveness.verdict(home.node, self.timers.peer_grace) {
-                    Verdict::Here { boot } if home.boot < boot => Some(boot.saturating_sub(1)),
-                    Verdict::Gone => Some(home.boot),
-                    Verdict::Here { .. } | Verdict::Unknown => None,
-                }
-            };
-            let Some(boot) = last else { continue };
-            let heir = Some(metadata::Home { node: self.node, boot: self.boot });
-            let gone = metadata::NodeGone { home: metadata::Home { node: home.node, boot }, heir };
-            let Ok(changed) = self.meta.change(&metadata::Command::NodeGone(gone)).await else { return };
-            tracing::info!(
-                node = self.meta.members().name(home.node),
-                "deleted or emptied the non-durable queues of a node that stopped"
+    let command = match step.command {
+        ClusterCommand::Remove { node, .. } => {
+            let heir = Some(metadata::Home { node: supervisor.node, boot: supervisor.boot });
+            ClusterCommand::Remove { node, heir }
+        }
+        ClusterCommand::Abandon { node, to, .. } => {
+            tracing::warn!(
+                node = supervisor.meta.members().name(node),
+                "the queues with their only replica on this lost disk start again without messages"
             );
-            changed.spread.await;
+            ClusterCommand::Abandon {
+                node,
+                to,
+                heir: Some(metadata::Home { node: supervisor.node, boot: supervisor.boot }),
+            }
         }
+        command => command,
+    };
+    let change = in_words(&cluster, &command);
+    match supervisor.meta.propose(&metadata::Command::Cluster(command)).await {
+        Ok(metadata::Reply::Refused(refusal)) => {
+            tracing::warn!(reason = refusal.reply_text(), "the metadata group refused a change of the cluster");
+        }
+        Ok(_) => tracing::info!(change, "changing the cluster"),
+        // Unanswered, it is planned again.
+        Err(_) => {}
+    }
+}
+
+fn observe_as_leader(supervisor: &mut MetaSupervisor, cluster: &Cluster) -> Observed {
+    let mut observed =
+        observe(supervisor.node, cluster, &supervisor.liveness, &supervisor.group.health, &supervisor.timers);
+    let caught_up = |node: &NodeId| *node == supervisor.node || supervisor.group.is_caught_up(*node);
+    observed.caught_up = cluster.members.keys().copied().filter(caught_up).collect();
+    if supervisor.meta.read().has(Capability::QueueMoves) {
+        observed.groups_per_node = supervisor.groups_per_node;
+    }
+    supervisor.kept.look(cluster, &mut observed, Instant::now());
+    observed
+}
+
+/// Removes from the metadata what lived in the memory of nodes that are gone or were started anew.
+async fn forget_memory(supervisor: &MetaSupervisor) {
+    let members: BTreeSet<NodeId> = supervisor.meta.members().nodes().into_iter().collect();
+    let is_gone = |node| supervisor.meta.members().is_gone(node);
+    let homes: Vec<metadata::Home> = {
+        let machine = supervisor.meta.read();
+        machine.local_homes().filter(|home| members.contains(&home.node) || is_gone(home.node)).collect()
+    };
+    for home in homes {
+        let last = if home.node == supervisor.node {
+            (home.boot < supervisor.boot).then(|| supervisor.boot.saturating_sub(1))
+        } else if is_gone(home.node) {
+            // It declared something while it was being removed.
+            Some(home.boot)
+        } else {
+            match supervisor.liveness.verdict(home.node, supervisor.timers.peer_grace) {
+                Verdict::Here { boot } if home.boot < boot => Some(boot.saturating_sub(1)),
+                Verdict::Gone => Some(home.boot),
+                Verdict::Here { .. } | Verdict::Unknown => None,
+            }
+        };
+        let Some(boot) = last else { continue };
+        let heir = Some(metadata::Home { node: supervisor.node, boot: supervisor.boot });
+        let gone = metadata::NodeGone { home: metadata::Home { node: home.node, boot }, heir };
+        let Ok(changed) = supervisor.meta.change(&metadata::Command::NodeGone(gone)).await else { return };
+        tracing::info!(
+            node = supervisor.meta.members().name(home.node),
+            "deleted or emptied the non-durable queues of a node that stopped"
+        );
+        changed.spread.await;
     }
 }
 

@@ -19,16 +19,16 @@ use capabilities::Level;
 use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
 use proto::generated::peer::{FoundReply, FoundRequest, FoundingPlan, JoinReply, JoinRequest, Member, Members};
+use replication_core::{
+    config::{Config, Founder},
+    peers::{VERSION, found_at, join_at},
+};
 use sha2::{Digest, Sha256};
 use storage::LogStore;
 use types::{NodeId, ShortStr};
 
 pub(crate) use self::known::NAME;
 use self::plan::Answered;
-use crate::{
-    config::{Config, Founder},
-    peers::{VERSION, found_at, join_at},
-};
 
 pub(crate) const UUID: &str = "uuid";
 /// Bytes of a uuid.

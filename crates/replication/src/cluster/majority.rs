@@ -14,9 +14,7 @@ use std::{
 
 use metadata::Cluster;
 use parking_lot::Mutex;
-use types::{GroupId, NodeId};
-
-use crate::{
+use replication_core::{
     config::Timers,
     meta::members::Members,
     metrics,
@@ -27,6 +25,7 @@ use crate::{
     },
     rounds::Rounds,
 };
+use types::{GroupId, NodeId};
 
 /// A voter counts as away when nothing was heard of it for this long. A failover takes no longer than two seconds.
 const AWAY_AFTER: Duration = Duration::from_secs(3);

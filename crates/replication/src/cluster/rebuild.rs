@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use proto::generated::peer::ReplaceableRequest;
+use replication_core::{config::Config, peers::replaceable_at};
 use storage::Checkpoint;
 use types::GroupId;
-
-use crate::{config::Config, peers::replaceable_at};
 
 /// The peers' answer to a node that wants to replace its store.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,19 +10,13 @@ use bytes::Bytes;
 use capabilities::Capability;
 use prost::Message as _;
 use proto::generated::peer::{FoundReply, FoundRequest, Member, Members};
+use replication_core::{config::Founder, environment::Network, log_codec, peers::found_at, raft_types::LogId};
 use sha2::{Digest, Sha256};
 use storage::{GroupState, LogStore};
 use telemetry::BoxFuture;
 use types::{GroupId, NodeId};
 
-use crate::{
-    cluster::founding::{CLUSTER, MEMBERS, NAME, UUID},
-    config::Founder,
-    environment::Network,
-    log_codec,
-    peers::found_at,
-    raft_types::LogId,
-};
+use crate::cluster::founding::{CLUSTER, MEMBERS, NAME, UUID};
 
 /// Key of the survivors with which this node has to recover the cluster. It is empty when that is done.
 pub(crate) const ORDER: &str = "recover-with";

@@ -12,6 +12,13 @@ use bytes::Bytes;
 use capabilities::Capability;
 use metadata::{Cluster, Command, Home, Moves, NodeGone, Record};
 use proto::generated::peer::FoundRequest;
+use replication_core::{
+    api::BoxFuture,
+    config::Config,
+    log_codec,
+    peers::found_at,
+    raft_types::{Entry, Membership, Payload, SnapshotMeta, StoredMembership, Vote},
+};
 use storage::{Checkpoint, Completion, InstalledSnapshot, LogStore};
 use types::{GroupId, NodeId, Timestamp};
 
@@ -19,13 +26,6 @@ pub use self::contents::{Contents, Part, Totals};
 use super::{
     founding::{Founding, FoundingError},
     recover::RecoverError,
-};
-use crate::{
-    api::BoxFuture,
-    config::Config,
-    log_codec,
-    peers::found_at,
-    raft_types::{Entry, Membership, Payload, SnapshotMeta, StoredMembership, Vote},
 };
 
 /// The size of the blobs that are given to the store at once. Unit: bytes.

@@ -7,9 +7,8 @@ use std::{
 
 use metadata::{Cluster, GroupRestart, Placement, Zones};
 use proto::generated::peer::{RecoveryReply, SurvivingReplica};
+use replication_core::{peers::wire, raft_types::LogId};
 use types::{GroupId, NodeId};
-
-use crate::{peers::wire, raft_types::LogId};
 
 /// The reports of all members that are not lost.
 #[derive(Debug)]
@@ -93,7 +92,7 @@ mod tests {
     use proto::generated::peer::Voters;
 
     use super::*;
-    use crate::log_codec::log_id;
+    use replication_core::log_codec::log_id;
 
     fn replica(term: u64, index: u64, configs: &[&[u64]]) -> SurvivingReplica {
         let configs = configs.iter().map(|nodes| Voters { nodes: nodes.to_vec() }).collect();

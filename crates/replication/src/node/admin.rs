@@ -8,18 +8,14 @@ use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 use capabilities::{Capability, Level, Missing};
 use metadata::{Admission, ClusterCommand, ClusterRefusal, Command, MemberState, Plan, Refusal, Reply};
 use proto::generated::peer::{JoinReply, JoinRequest};
+use replication_core::{api::MetadataUnavailable, meta::members::OwnState, peers};
 use tokio::sync::watch;
 use types::{GroupId, NodeId, ShortStr};
 
 use super::{Inner, Replication};
-use crate::{
-    api::MetadataUnavailable,
-    cluster::{
-        chores::{in_words, observe},
-        founding::{self, members_to_wire},
-    },
-    meta::members::OwnState,
-    peers,
+use crate::cluster::{
+    chores::{in_words, observe},
+    founding::{self, members_to_wire},
 };
 
 /// How long an order waits for its effect before it returns and says what is still awaited.
@@ -105,7 +101,7 @@ impl From<Missing> for ClusterError {
 impl Replication {
     /// Returns the state of all groups, as this node sees them.
     pub fn status(&self) -> Vec<GroupStatus> {
-        let placements = self.0.members.cluster().placements;
+        let placements = self.0.host.members.cluster().placements;
         let nodes = |nodes: BTreeSet<NodeId>| nodes.into_iter().collect();
         let status = placements.into_iter().map(|(group, placement)| GroupStatus {
             group,
@@ -119,13 +115,13 @@ impl Replication {
     /// Returns the state of all members and groups, and the changes that are under way.
     pub fn cluster_status(&self) -> ClusterStatus {
         let inner = &self.0;
-        let (cluster, groups) = (inner.members.cluster(), self.status());
+        let (cluster, groups) = (inner.host.members.cluster(), self.status());
         let node = |member: &metadata::Member| NodeStatus {
             node: member.node,
             name: member.name.to_string(),
-            address: inner.config.address_of(member, &inner.identity.founded),
+            address: inner.host.config.address_of(member, &inner.identity.founded),
             state: member.state,
-            live: member.node == inner.identity.node || inner.liveness.is_up(member.node),
+            live: member.node == inner.identity.node || inner.host.liveness.is_up(member.node),
             replicas: groups.iter().filter(|group| group.members.contains(&member.node)).count(),
             leads: groups.iter().filter(|g| g.leader == Some(member.node)).map(|group| group.group).collect(),
         };
@@ -137,20 +133,20 @@ impl Replication {
     pub async fn levels_known(&self) {
         let inner = &self.0;
         let is_awaited =
-            |node: NodeId| node != inner.identity.node && inner.liveness.awaits_level(node, LEVELS_TIMEOUT);
-        while inner.members.nodes().into_iter().any(is_awaited) {
+            |node: NodeId| node != inner.identity.node && inner.host.liveness.awaits_level(node, LEVELS_TIMEOUT);
+        while inner.host.members.nodes().into_iter().any(is_awaited) {
             tokio::time::sleep(LOOK).await;
         }
     }
 
     /// Returns what this node is to the cluster.
     pub fn own_state(&self) -> OwnState {
-        if self.0.expelled.load(Ordering::Relaxed) { OwnState::Gone } else { self.0.members.own_state() }
+        if self.0.host.expelled.load(Ordering::Relaxed) { OwnState::Gone } else { self.0.host.members.own_state() }
     }
 
     /// Returns a receiver that is notified when [`Replication::own_state`] may have changed.
     pub fn own_state_changes(&self) -> watch::Receiver<u64> {
-        self.0.members.subscribe()
+        self.0.host.members.subscribe()
     }
 }
 
@@ -164,7 +160,7 @@ impl Replication {
     pub async fn decommission(&self, name: &str, force: bool) -> Result<String, ClusterError> {
         let node = self.0.named(name).await?;
         self.0.set_state(node, MemberState::Leaving, force).await?;
-        self.0.until(|inner| inner.members.is_gone(node)).await;
+        until(|| self.0.host.members.is_gone(node)).await;
         Ok(self.0.outcome(name, node, "has left the cluster", "is leaving the cluster"))
     }
 
@@ -176,19 +172,19 @@ impl Replication {
     /// no majority answers.
     pub async fn forget(&self, name: &str) -> Result<String, ClusterError> {
         let node = self.0.named(name).await?;
-        if node == self.0.identity.node || self.0.liveness.is_up(node) {
+        if node == self.0.identity.node || self.0.host.liveness.is_up(node) {
             return Err(ClusterError::IsUp(name.to_owned()));
         }
         // A link that is down for a moment is no dead node.
-        if let Some(seconds) = self.0.silence_lacking(node) {
+        if let Some(seconds) = self.0.host.silence_lacking(node) {
             return Err(ClusterError::Refused(format!(
                 "node '{name}' was reachable a moment ago; try again when it has been silent for {seconds} more seconds"
             )));
         }
-        let has_added_groups = !self.0.meta.read().cluster().added.is_empty();
+        let has_added_groups = !self.0.host.meta.read().cluster().added.is_empty();
         let leave = ClusterCommand::SetState { node, state: MemberState::Leaving, force: true };
         self.0.change(if has_added_groups { ClusterCommand::Forget(node) } else { leave }).await?;
-        self.0.until(|inner| inner.members.is_gone(node)).await;
+        until(|| self.0.host.members.is_gone(node)).await;
         Ok(self.0.outcome(name, node, "was removed from the cluster", "is being removed from the cluster"))
     }
 
@@ -201,7 +197,7 @@ impl Replication {
         let node = self.0.named(name).await?;
         self.0.set_state(node, MemberState::Draining, false).await?;
         let leads = || self.status().into_iter().filter(|group| group.leader == Some(node)).count();
-        self.0.until(|_| leads() == 0).await;
+        until(|| leads() == 0).await;
         Ok(match leads() {
             0 => format!("node {name} is drained: it leads no groups and accepts no clients"),
             count => format!(
@@ -216,7 +212,7 @@ impl Replication {
     /// When the node is still joining, or no majority answers.
     pub async fn undrain(&self, name: &str) -> Result<String, ClusterError> {
         let node = self.0.named(name).await?;
-        if self.0.members.is_joining(node) {
+        if self.0.host.members.is_joining(node) {
             return Err(ClusterError::Refused(ClusterRefusal::Joining.to_string()));
         }
         self.0.set_state(node, MemberState::Up, false).await?;
@@ -233,7 +229,7 @@ impl Replication {
             return Err(ClusterError::Refused(format!("group {group} has no majority: {NO_MAJORITY_ADVICE}")));
         }
         self.0.change(ClusterCommand::Prefer { group, leader: Some(node) }).await?;
-        self.0.until(|_| self.leader(group) == Some(node)).await;
+        until(|| self.leader(group) == Some(node)).await;
         Ok(match self.leader(group) {
             Some(leader) if leader == node => format!("node {name} leads group {group}"),
             _ => format!("waiting until node {name} is up and has copied the whole log of group {group}"),
@@ -247,17 +243,17 @@ impl Replication {
     /// When no majority answers.
     pub async fn rebalance(&self) -> Result<String, ClusterError> {
         self.0.record().await?;
-        let pinned = self.0.members.cluster().placements.into_iter().filter(|(_, p)| p.leader.is_some());
+        let pinned = self.0.host.members.cluster().placements.into_iter().filter(|(_, p)| p.leader.is_some());
         for (group, _) in pinned {
             self.0.change(ClusterCommand::Prefer { group, leader: None }).await?;
         }
         let elsewhere = || {
-            let preferred = |group: GroupId| self.0.members.preferred(group);
+            let preferred = |group: GroupId| self.0.host.members.preferred(group);
             let status = self.status();
             let moves = status.into_iter().filter(|g| preferred(g.group).is_some_and(|p| Some(p) != g.leader));
             moves.map(|group| group.group.to_string()).collect::<Vec<_>>()
         };
-        self.0.until(|inner| elsewhere().is_empty() && inner.under_way().is_none()).await;
+        until(|| elsewhere().is_empty() && self.0.under_way().is_none()).await;
         let waiting = self.0.under_way().map(|what| format!("; {what}")).unwrap_or_default();
         Ok(match elsewhere() {
             groups if groups.is_empty() => format!("every node leads its share of the groups{waiting}"),
@@ -269,8 +265,8 @@ impl Replication {
 impl Inner {
     /// Describes what is under way, and what cannot go on.
     fn waiting(&self) -> Option<String> {
-        let failed = self.health.failed_replicas(self.identity.node).into_iter().map(|(node, group)| {
-            let name = self.members.name(node);
+        let failed = self.host.health.failed_replicas(self.identity.node).into_iter().map(|(node, group)| {
+            let name = self.host.members.name(node);
             format!("the replica of group {group} on {name} has failed: see the log of that node for the cause, and restart it")
         });
         let stuck = self.stuck_replicas().into_iter().map(|stuck| stuck.to_string());
@@ -280,14 +276,17 @@ impl Inner {
 
     /// Describes the step that the leader of the metadata group would take next, as far as this node can tell.
     fn under_way(&self) -> Option<String> {
-        let cluster = self.members.cluster();
-        let mut observed = observe(self.identity.node, &cluster, &self.liveness, &self.health, &self.config.timers);
+        let cluster = self.host.members.cluster();
+        let mut observed =
+            observe(self.identity.node, &cluster, &self.host.liveness, &self.host.health, &self.host.config.timers);
         // Whether a newcomer has caught up only the leader knows.
         observed.caught_up.clear();
-        if self.meta.read().has(Capability::QueueMoves) && self.meta.known_leader() == Some(self.identity.node) {
-            observed.groups_per_node = founding::plan::groups_per_node(&self.config);
+        if self.host.meta.read().has(Capability::QueueMoves)
+            && self.host.meta.known_leader() == Some(self.identity.node)
+        {
+            observed.groups_per_node = self.host.config.groups_per_node();
         }
-        let zones = self.meta.read().zones().clone();
+        let zones = self.host.meta.read().zones().clone();
         match cluster.plan_in(&zones, &observed) {
             Plan::Wait(why) => Some(why),
             Plan::Do(step) => Some(in_words(&cluster, &step.command)),
@@ -300,33 +299,24 @@ impl Inner {
     }
 
     fn outcome(&self, name: &str, node: NodeId, done: &str, under_way: &str) -> String {
-        if self.members.is_gone(node) {
+        if self.host.members.is_gone(node) {
             return format!("node {name} {done}");
         }
         let waiting = self.under_way().unwrap_or_else(|| "the next step starts in a moment".to_owned());
         format!("node {name} {under_way}; waiting: {waiting}")
     }
 
-    pub(super) async fn until(&self, is_so: impl Fn(&Self) -> bool + Send + Sync) {
-        let waiting = async {
-            while !is_so(self) {
-                tokio::time::sleep(LOOK).await;
-            }
-        };
-        tokio::time::timeout(EFFECT_TIMEOUT, waiting).await.ok();
-    }
-
     /// Returns the member of that name, after the members were recorded in the metadata.
     async fn named(&self, name: &str) -> Result<NodeId, ClusterError> {
         self.record().await?;
-        let member = self.members.cluster().by_name(name.as_bytes()).map(|member| member.node);
+        let member = self.host.members.cluster().by_name(name.as_bytes()).map(|member| member.node);
         member.ok_or_else(|| ClusterError::NoSuchNode(name.to_owned()))
     }
 
     /// Records the founding members in the metadata. This happens only with the first change, so that a cluster in the
     /// middle of an upgrade to this version gets no commands that some of its nodes do not know.
     pub(super) async fn record(&self) -> Result<(), ClusterError> {
-        if let Some(record) = self.members.record_command() {
+        if let Some(record) = self.host.members.record_command() {
             self.change(record).await?;
         }
         Ok(())
@@ -337,8 +327,8 @@ impl Inner {
     }
 
     pub(super) async fn change(&self, command: ClusterCommand) -> Result<Reply, ClusterError> {
-        self.require(Capability::MembershipChanges)?;
-        match self.meta.propose(&Command::Cluster(command)).await? {
+        self.host.require(Capability::MembershipChanges)?;
+        match self.host.meta.propose(&Command::Cluster(command)).await? {
             Reply::Refused(refusal) => Err(ClusterError::Refused(refusal.reply_text())),
             reply => Ok(reply),
         }
@@ -347,13 +337,13 @@ impl Inner {
     /// Answers a node without a cluster that asks to join this one.
     pub(super) async fn let_in(&self, request: JoinRequest) -> JoinReply {
         let refused = |refused: String| JoinReply { refused, ..JoinReply::default() };
-        if request.cluster_name != self.config.cluster_name || request.cluster_id != self.identity.cluster_id {
+        if request.cluster_name != self.host.config.cluster_name || request.cluster_id != self.identity.cluster_id {
             return refused("it belongs to another cluster".to_owned());
         }
         if request.version != peers::VERSION {
             return refused(format!("protocol version {} is not supported here", request.version));
         }
-        if !Level::new(request.features).includes(self.meta.read().level_in_use()) {
+        if !Level::new(request.features).includes(self.host.meta.read().level_in_use()) {
             return refused("the cluster is of a newer version: upgrade this node".to_owned());
         }
         if self.recovery.is_ordered() {
@@ -370,27 +360,20 @@ impl Inner {
                     // Known before the node gets replicas, it decides which.
                     self.set_zone(node, ShortStr::truncated(&request.zone)).await;
                 }
-                let members = members_to_wire(&self.members.cluster());
+                let members = members_to_wire(&self.host.members.cluster());
                 JoinReply { node: node.0, members, shards: self.identity.shards, refused: String::new() }
             }
             Err(error) => refused(error.to_string()),
         }
     }
 
-    /// Returns for how many more seconds nothing may be heard of a node before it is taken for gone; `None` when it is.
-    pub(super) fn silence_lacking(&self, node: NodeId) -> Option<u64> {
-        let silent_for = if node == self.identity.node { Duration::ZERO } else { self.liveness.silent_for(node) };
-        let lacking = self.config.timers.replace_after.checked_sub(silent_for)?;
-        (!lacking.is_zero()).then(|| lacking.as_secs() + 1)
-    }
-
     async fn admit(&self, request: &JoinRequest) -> Result<NodeId, ClusterError> {
         self.record().await?;
-        let cluster = self.members.cluster();
+        let cluster = self.host.members.cluster();
         let is_other_disk = |member: &&metadata::Member| member.uuid != request.uuid;
         let known = cluster.by_name(request.name.as_bytes()).filter(is_other_disk).map(|member| member.node);
         if let Some(known) = known
-            && let Some(wait) = self.silence_lacking(known)
+            && let Some(wait) = self.host.silence_lacking(known)
         {
             return Err(ClusterError::Refused(format!(
                 "another node with that name was reachable a moment ago; a new one can replace it when it has been silent for {wait} more seconds"
@@ -404,15 +387,14 @@ impl Inner {
             _ => Err(ClusterError::Refused(Refusal::Cluster(ClusterRefusal::NameTaken(name)).reply_text())),
         }
     }
+}
 
-    /// Notes that a peer has refused this node because it is no longer a member.
-    pub(super) fn expelled(&self, peer: NodeId) {
-        if !self.expelled.swap(true, Ordering::Relaxed) {
-            tracing::error!(
-                peer = self.members.name(peer),
-                "this node was removed from the cluster or replaced; empty its data directory to let it join as a new one"
-            );
-            self.members.touch();
+/// Waits until a change has taken effect, for at most [`EFFECT_TIMEOUT`].
+pub(super) async fn until(is_so: impl Fn() -> bool + Send + Sync) {
+    let waiting = async {
+        while !is_so() {
+            tokio::time::sleep(LOOK).await;
         }
-    }
+    };
+    tokio::time::timeout(EFFECT_TIMEOUT, waiting).await.ok();
 }

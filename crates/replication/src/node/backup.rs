@@ -17,6 +17,7 @@ use futures_util::future::{join_all, try_join_all};
 use prost::Message as _;
 use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
 use proto::requests::PeerRequest;
+use replication_core::api::{BoxFuture, Groups};
 use telemetry::TaskKind;
 use tokio::{
     sync::oneshot,
@@ -26,7 +27,6 @@ use types::{GroupId, NodeId};
 
 pub(super) use self::leader::{Tasks, answer};
 use super::{Inner, Replication, admin::NO_MAJORITY_ADVICE};
-use crate::api::{BoxFuture, Groups};
 
 /// The longest pause in each attempt at a cut. Slow disks need the later ones. Unit: milliseconds.
 const PAUSES_MS: [u64; 6] = [250, 250, 500, 1000, 2000, 4000];
@@ -108,7 +108,7 @@ impl Replication {
     async fn cut(&self, pause_ms_max: u64, may_leave_out: bool) -> Result<Backup, BackupError> {
         let (inner, id) = (&self.0, rand::random::<u64>() | 1);
         let (mut sources, mut led) = (VecDeque::new(), BTreeMap::<NodeId, Vec<u32>>::new());
-        let shards = inner.shard_count();
+        let shards = inner.host.shard_count();
         let mut left_out = Vec::new();
         for group in 0..=shards {
             let source = self.source_of(GroupId(group), may_leave_out)?;
@@ -133,7 +133,7 @@ impl Replication {
         // This opens the connections, and finds nodes that cannot take part, before any group waits.
         ask_all(Step::KeepAlive, KEEP_ALIVE_INTERVAL).await?;
         ask_all(Step::Pause, Duration::from_millis(pause_ms_max) + RETRY_DELAY).await?;
-        let time_ms = inner.clock.now().0;
+        let time_ms = inner.host.clock.now().0;
         let cuts = ask_all(Step::Cut, ANSWER_TIMEOUT).await?;
         if cuts.iter().any(|cut| cut.shards > shards) {
             return Err(BackupError("a group was added meanwhile".to_owned()));
@@ -149,7 +149,7 @@ impl Replication {
             shards,
             blobs: cuts.iter().map(|cut| cut.blobs).sum(),
             pause_us: cuts.iter().map(|cut| cut.pause_us).max().unwrap_or(0),
-            cluster_name: inner.config.cluster_name.clone(),
+            cluster_name: inner.host.config.cluster_name.clone(),
         };
         Ok(Backup { replication: self.clone(), manifest, sources, _keep_alive })
     }
@@ -191,7 +191,7 @@ impl Backup {
 
 impl Inner {
     fn is_empty(&self, group: GroupId) -> bool {
-        self.meta.read().queue_count_in_group(group) == 0
+        self.host.meta.read().queue_count_in_group(group) == 0
     }
 
     async fn ask_backup(
@@ -200,9 +200,9 @@ impl Inner {
         request: BackupRequest,
         limit: Duration,
     ) -> Result<BackupReply, BackupError> {
-        let failed = |why: &str| BackupError(format!("node {}: {why}", self.members.name(node)));
+        let failed = |why: &str| BackupError(format!("node {}: {why}", self.host.members.name(node)));
         let id = request.id;
-        let answer = self.asking.request(node, PeerRequest::Backup(request), limit).await;
+        let answer = self.host.asking.request(node, PeerRequest::Backup(request), limit).await;
         match BackupReply::decode(answer.map_err(|error| failed(&error.to_string()))?) {
             Ok(reply) if reply.id == id && reply.error.is_empty() => Ok(reply),
             Ok(reply) if reply.id == id => Err(failed(&reply.error)),

@@ -14,11 +14,13 @@ use prost::Message as _;
 use proto::generated::peer::{self as p, DiskReply, DiskRequest, disk_request::Kind};
 use proto::requests::PeerRequest;
 use queue::{Command, Reply};
+use replication_core::{
+    blocking, bodies::Summary, clock::millis, host::Host, metrics, queues::repair::COMMAND_ENTRIES_MAX,
+};
 use tokio::time::{Instant, timeout};
 use types::{Blob, GroupId, NodeId, QueueId, Timestamp};
 
-use super::{ClusterError, Inner, Replication, ScrubProgress, ScrubStatus};
-use crate::{blocking, bodies::Summary, clock::millis, metrics, queues::repair::COMMAND_ENTRIES_MAX};
+use super::{ClusterError, Replication, ScrubProgress, ScrubStatus, scrub::Scrubber};
 
 /// How long a node may take to report, or to start a scrub.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -90,18 +92,18 @@ impl fmt::Display for IncompleteReplicas {
 impl Replication {
     /// Asks all nodes for the state of their disks, for at most two seconds.
     pub async fn disks(&self) -> Disks {
-        let inner = &self.0;
+        let inner = &self.0.disks;
         let (mut disks, mut lost) = (Disks::default(), BTreeMap::<(u32, u64), LostMessages>::new());
-        for (node, reply) in inner.ask_disks(inner.members.nodes(), Kind::Report(true)).await {
+        for (node, reply) in inner.ask_disks(inner.host.members.nodes(), Kind::Report(true)).await {
             let Ok(reply) = reply else {
-                disks.silent.push(inner.members.name(node));
+                disks.silent.push(inner.host.members.name(node));
                 continue;
             };
-            disks.nodes.push(report_of(inner.members.name(node), &reply));
+            disks.nodes.push(report_of(inner.host.members.name(node), &reply));
             for p::LostMessages { group, queue, messages, unanswered } in reply.lost {
                 let known = lost.entry((group, queue)).or_default();
                 if messages > known.messages {
-                    let unanswered = unanswered.into_iter().map(|node| inner.members.name(NodeId(node))).collect();
+                    let unanswered = unanswered.into_iter().map(|node| inner.host.members.name(NodeId(node))).collect();
                     *known = LostMessages { group: GroupId(group), queue: QueueId(queue), messages, unanswered };
                 }
             }
@@ -115,10 +117,10 @@ impl Replication {
     /// # Errors
     /// When there is no such node, or a node does not answer. The others have started then.
     pub async fn start_scrub(&self, node: Option<&str>, bytes_per_second: Option<u64>) -> Result<(), ClusterError> {
-        let inner = &self.0;
-        let mut nodes = inner.members.nodes();
+        let inner = &self.0.disks;
+        let mut nodes = inner.host.members.nodes();
         if let Some(name) = node {
-            nodes.retain(|node| inner.members.name(*node) == name);
+            nodes.retain(|node| inner.host.members.name(*node) == name);
             if nodes.is_empty() {
                 return Err(ClusterError::NoSuchNode(name.to_owned()));
             }
@@ -126,8 +128,8 @@ impl Replication {
         let (mut started, mut failures) = (BTreeSet::new(), BTreeMap::new());
         for (node, reply) in inner.ask_disks(nodes, Kind::Scrub(bytes_per_second.unwrap_or(0))).await {
             match reply {
-                Ok(_) => drop(started.insert(inner.members.name(node))),
-                Err(error) => drop(failures.insert(inner.members.name(node), error)),
+                Ok(_) => drop(started.insert(inner.host.members.name(node))),
+                Err(error) => drop(failures.insert(inner.host.members.name(node), error)),
             }
         }
         // A member that is being replaced has the name of its successor.
@@ -143,16 +145,16 @@ impl Replication {
     /// # Errors
     /// Before data format 4, when the queue's group has no leader, and without `force` while a replica has not answered.
     pub async fn drop_lost(&self, queue: QueueId, force: bool) -> Result<u64, ClusterError> {
-        let inner = &self.0;
+        let inner = &self.0.disks;
         let refused = |why: &str| ClusterError::Refused(format!("cannot drop the lost messages: {why}"));
-        let group = inner.meta.read().queue_by_id(queue).map(|queue| queue.group);
+        let group = inner.host.meta.read().queue_by_id(queue).map(|queue| queue.group);
         let group = group.ok_or_else(|| refused("the queue was deleted"))?;
         if group.local_node().is_some() {
             return Ok(0);
         }
-        inner.require(Capability::LostMessages)?;
+        inner.host.require(Capability::LostMessages)?;
         // A leader that cannot commit has not announced itself, so only the replicas know it.
-        let elected = inner.shards.read().get(&group).and_then(|shard| shard.leader());
+        let elected = inner.host.shards.read().get(&group).and_then(|shard| shard.leader());
         let leader = elected.or_else(|| self.leader(group)).ok_or_else(|| refused("the queue has no leader"))?;
         let order = Kind::DropLost(p::DropLost { group: group.0, queue: queue.0, force });
         let reply = inner.ask_disk(leader, order, DROP_TIMEOUT * 2 + ANSWER_TIMEOUT).await;
@@ -161,17 +163,23 @@ impl Replication {
 
     /// Returns the replicas with lost messages, on this node and on those that it hears from.
     pub fn incomplete_replicas(&self) -> Vec<IncompleteReplicas> {
-        let named = |(node, groups)| IncompleteReplicas { node: self.0.members.name(node), groups };
-        self.0.incomplete_replicas().into_iter().map(named).collect()
+        let named = |(node, groups)| IncompleteReplicas { node: self.0.host.members.name(node), groups };
+        self.0.disks.incomplete_replicas().into_iter().map(named).collect()
     }
 }
 
-/// Answers another node's request about this node's disk.
-pub(super) async fn answer(inner: Arc<Inner>, kind: Kind) -> Bytes {
-    inner.serve_disk(kind).await.encode_to_vec().into()
+/// Asks for the disks of all nodes, and answers for this one.
+pub(super) struct DiskService {
+    pub(super) host: Arc<Host>,
+    pub(super) scrubber: Arc<Scrubber>,
 }
 
-impl Inner {
+/// Answers another node's request about this node's disk.
+pub(super) async fn answer(disks: Arc<DiskService>, kind: Kind) -> Bytes {
+    disks.serve_disk(kind).await.encode_to_vec().into()
+}
+
+impl DiskService {
     async fn ask_disks(&self, nodes: Vec<NodeId>, kind: Kind) -> Vec<(NodeId, Result<DiskReply, String>)> {
         join_all(nodes.into_iter().map(|node| async move { (node, self.ask_disk(node, kind, ANSWER_TIMEOUT).await) }))
             .await
@@ -179,13 +187,13 @@ impl Inner {
 
     async fn ask_disk(&self, node: NodeId, kind: Kind, limit: Duration) -> Result<DiskReply, String> {
         let older = || Missing { capability: Capability::DiskReports, member: Some("it".to_owned()) }.to_string();
-        let reply = if node == self.identity.node {
+        let reply = if node == self.host.node {
             self.serve_disk(kind).await
-        } else if self.liveness.is_up(node) && !self.liveness.understands(node, Capability::DiskReports) {
+        } else if self.host.liveness.is_up(node) && !self.host.liveness.understands(node, Capability::DiskReports) {
             return Err(older());
         } else {
             let request = PeerRequest::Disk(DiskRequest { kind: Some(kind) });
-            let answer = self.asking.request(node, request, limit).await.map_err(|error| error.to_string())?;
+            let answer = self.host.asking.request(node, request, limit).await.map_err(|error| error.to_string())?;
             DiskReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or_else(older)?
         };
         if reply.error.is_empty() { Ok(reply) } else { Err(reply.error) }
@@ -196,7 +204,7 @@ impl Inner {
         match kind {
             Kind::Report(_) => self.disk_report(),
             Kind::Scrub(bytes_per_second) => {
-                self.request_scrub(bytes_per_second);
+                self.scrubber.request(bytes_per_second);
                 done
             }
             Kind::DropLost(order) => {
@@ -209,7 +217,7 @@ impl Inner {
     }
 
     fn disk_report(&self) -> DiskReply {
-        let (findings, scrub, summaries) = (&self.health.findings, self.scrubber.status(), self.summaries());
+        let (findings, scrub, summaries) = (&self.host.health.findings, self.scrubber.status(), self.summaries());
         let lost = summaries.iter().flat_map(|(group, summary)| {
             summary.lost_messages.iter().map(|(queue, messages)| p::LostMessages {
                 group: group.0,
@@ -235,7 +243,7 @@ impl Inner {
     }
 
     async fn drop_as_leader(&self, group: GroupId, queue: QueueId, force: bool) -> Result<u64, String> {
-        let shard = self.shards.read().get(&group).filter(|shard| shard.raft.is_leader()).cloned();
+        let shard = self.host.shards.read().get(&group).filter(|shard| shard.raft.is_leader()).cloned();
         let shard = shard.ok_or("the leader of the queue has changed, try again")?;
         let bodies = &shard.bodies;
         bodies.faults().retry_all(Instant::now());
@@ -254,7 +262,7 @@ impl Inner {
             });
             Vec::from_iter(entries)
         };
-        let damaged = blocking::read(self.store.is_in_memory(), find).await.map_err(|error| error.to_string())?;
+        let damaged = blocking::read(self.host.store.is_in_memory(), find).await.map_err(|error| error.to_string())?;
         let lost = bodies.faults().lost();
         let entries: Vec<u64> = damaged.iter().copied().filter(|index| lost.binary_search(index).is_ok()).collect();
         if entries.is_empty() && !damaged.is_empty() {
@@ -262,14 +270,14 @@ impl Inner {
         }
         if !force && !entries.iter().all(|index| bodies.faults().is_lost_everywhere(*index)) {
             let unanswered = bodies.faults().summary.unanswered.clone();
-            let names: Vec<String> = unanswered.into_iter().map(|node| self.members.name(node)).collect();
+            let names: Vec<String> = unanswered.into_iter().map(|node| self.host.members.name(node)).collect();
             return Err(format!(
                 "the replicas on {} have not answered and may have them, start those nodes or use force",
                 names.join(", ")
             ));
         }
         let address =
-            self.meta.read().queue_by_id(queue).filter(|known| known.group == group).map(|known| known.address());
+            self.host.meta.read().queue_by_id(queue).filter(|known| known.group == group).map(|known| known.address());
         let address = address.ok_or("the queue was moved or deleted meanwhile")?;
         // Any queue of the group will do: the one with the lost messages may be deleted already.
         if force {
@@ -278,7 +286,7 @@ impl Inner {
         let mut dropped = 0;
         for entries in entries.chunks(COMMAND_ENTRIES_MAX) {
             let command = Command::DropLost { queue, entries: entries.to_vec() };
-            match timeout(DROP_TIMEOUT, self.router.ask(address, command, Blob::default())).await {
+            match timeout(DROP_TIMEOUT, self.host.router.ask(address, command, Blob::default())).await {
                 Ok(Some(Reply::Purged { messages })) => dropped += messages,
                 Ok(_) | Err(_) => {
                     return Err("the queue did not confirm it, see whether they are still reported".to_owned());
@@ -294,20 +302,20 @@ impl Inner {
 
     /// Returns the summaries of this node's replicas that have damage.
     fn summaries(&self) -> Vec<(GroupId, Summary)> {
-        let shards = self.shards.read();
+        let shards = self.host.shards.read();
         let summaries = shards.values().map(|shard| (shard.id, shard.bodies.faults().summary.clone()));
         summaries.filter(|(_, summary)| summary.unrepaired > 0).collect()
     }
 
     fn own_incomplete(&self) -> Vec<GroupId> {
-        let shards = self.shards.read();
+        let shards = self.host.shards.read();
         shards.values().filter(|shard| shard.bodies.faults().summary.lost_entries > 0).map(|shard| shard.id).collect()
     }
 
     /// Returns the groups with lost messages, by the node whose replica lacks them.
     pub(super) fn incomplete_replicas(&self) -> BTreeMap<NodeId, Vec<GroupId>> {
-        let mut all = self.health.incomplete_peers();
-        all.insert(self.identity.node, self.own_incomplete());
+        let mut all = self.host.health.incomplete_peers();
+        all.insert(self.host.node, self.own_incomplete());
         all.retain(|_, groups| !groups.is_empty());
         all
     }
@@ -317,7 +325,7 @@ impl Inner {
         let summaries = self.summaries();
         let unrepaired = summaries.iter().map(|(_, summary)| summary.unrepaired).sum();
         metrics::faults(unrepaired, summaries.iter().flat_map(|(_, summary)| summary.lost_messages.values()).sum());
-        self.health.set_incomplete(self.own_incomplete());
+        self.host.health.set_incomplete(self.own_incomplete());
     }
 }
 

@@ -8,14 +8,10 @@ use proto::{
     generated::peer::{LogPositions, LogReply},
     requests::PeerRequest,
 };
+use replication_core::{api::PeerAsk, machine::Machine, raft::group::Group};
 use types::{GroupId, NodeId, QueueId};
 
-use crate::{
-    api::PeerAsk,
-    machine::Machine,
-    node::{Inner, Replication},
-    raft::group::Group,
-};
+use crate::node::{Inner, Replication};
 
 /// How long another node may take to say how far its log is.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -59,15 +55,15 @@ impl Replication {
     /// `None` when this node has no replica of it. Unit: bytes.
     pub fn queue_memory(&self, group: GroupId, queue: QueueId) -> Option<u64> {
         if group == GroupId::local(self.0.identity.node) {
-            let machine = self.0.local_machine.lock();
+            let machine = self.0.host.local_machine.lock();
             let stats = machine.stats(queue)?;
             let bodies =
                 stats.ready_bytes + stats.unacked_bytes + stats.delayed_bytes + stats.dead_letters.waiting_bytes;
             // Which bodies have spilled is not known by queue.
-            let resident = u64::try_from(self.0.local_bodies.resident_bytes()).unwrap_or(u64::MAX);
+            let resident = u64::try_from(self.0.host.local_bodies.resident_bytes()).unwrap_or(u64::MAX);
             return Some(machine.memory(queue)? + bodies.min(resident));
         }
-        let group = self.0.shards.read().get(&group).cloned()?;
+        let group = self.0.host.shards.read().get(&group).cloned()?;
         let machine = group.machine.lock();
         machine.queues().memory(queue)
     }
@@ -79,7 +75,7 @@ impl Replication {
             if node == own {
                 return Some((node, inner.log_of(group)?));
             }
-            let answer = inner.asking.request(node, PeerRequest::Log(group.0), LIMIT).await.ok()?;
+            let answer = inner.host.asking.request(node, PeerRequest::Log(group.0), LIMIT).await.ok()?;
             let LogPositions { leads, term, last_index, committed, applied, snapshot } =
                 LogReply::decode(answer).ok()?.log?;
             let latency = Duration::ZERO;
@@ -91,8 +87,8 @@ impl Replication {
 
 impl Inner {
     fn log_of(&self, group: GroupId) -> Option<LogFigures> {
-        let meta = self.meta_group.get().filter(|meta| meta.id == group).map(|group| figures(group));
-        meta.or_else(|| self.shards.read().get(&group).map(|group| figures(group)))
+        let meta = self.host.meta_group.get().filter(|meta| meta.id == group).map(|group| figures(group));
+        meta.or_else(|| self.host.shards.read().get(&group).map(|group| figures(group)))
     }
 
     /// Answers another node's request.

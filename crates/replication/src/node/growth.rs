@@ -4,11 +4,12 @@ use std::{collections::BTreeSet, io, sync::Arc};
 
 use capabilities::Capability;
 use metadata::{ClusterCommand, GROUPS_MAX, MoveCommand, Replicas};
+use replication_core::{api::Groups, blocking};
 use tokio::sync::oneshot;
 use types::{GroupId, NodeId, QueueId};
 
 use super::{ClusterError, Inner, Replication};
-use crate::{api::Groups, blocking, cluster::added};
+use crate::cluster::added;
 
 /// The most groups of one size for each node that an operator may ask for. Groups cannot be removed.
 const GROUPS_PER_NODE_MAX: usize = 32;
@@ -32,7 +33,7 @@ impl Replication {
     pub async fn grow_groups(&self, count: usize, replicas: Replicas) -> Result<String, ClusterError> {
         let (inner, size) = (&self.0, replicas.count());
         inner.prepare_growth().await?;
-        let cluster = inner.members.cluster();
+        let cluster = inner.host.members.cluster();
         let before = cluster.groups_of(replicas).count();
         let room = usize::try_from(GROUPS_MAX.saturating_sub(cluster.shard_count())).unwrap_or(0);
         let most = (GROUPS_PER_NODE_MAX * cluster.members.len()).clamp(before, before + room);
@@ -42,9 +43,9 @@ impl Replication {
             )));
         }
         while let Some(cluster) =
-            Some(inner.members.cluster()).filter(|cluster| cluster.groups_of(replicas).count() < count)
+            Some(inner.host.members.cluster()).filter(|cluster| cluster.groups_of(replicas).count() < count)
         {
-            let zones = inner.meta.read().zones().clone();
+            let zones = inner.host.meta.read().zones().clone();
             let add = cluster.next_group(replicas, &zones, |node| self.is_node_up(node));
             let added = inner
                 .change(
@@ -52,11 +53,12 @@ impl Replication {
                 )
                 .await;
             // It is refused when another node has added a group first.
-            if inner.shard_count() == cluster.shard_count() {
+            if inner.host.shard_count() == cluster.shard_count() {
                 added?;
             }
         }
-        inner.until(|inner| inner.members.cluster().placements.values().all(|placement| !placement.is_new)).await;
+        super::admin::until(|| inner.host.members.cluster().placements.values().all(|placement| !placement.is_new))
+            .await;
         Ok(format!("groups of size {size}: {count} ({} added)", count - before))
     }
 
@@ -77,31 +79,14 @@ impl Replication {
 }
 
 impl Inner {
-    pub(super) fn shard_count(&self) -> u32 {
-        self.members.shard_count().max(self.identity.shards)
-    }
-
-    /// Updates the moving averages of the groups' message rates. To be called each second.
-    pub(super) fn sample_rates(&self) {
-        let shards: Vec<_> = self.shards.read().values().cloned().collect();
-        let before = self.rates.lock().clone();
-        let rates = shards.iter().map(|group| {
-            (
-                group.id,
-                (7 * before.get(&group.id).copied().unwrap_or(0) + group.machine.lock().take_message_count()) / 8,
-            )
-        });
-        *self.rates.lock() = rates.collect();
-    }
-
     /// Returns the voters with which this node has to create a group, if it is new. One that replaces a lost group is written to
     /// the store instead.
     pub(super) async fn prepare_new_group(&self, group: GroupId) -> io::Result<Option<BTreeSet<NodeId>>> {
-        let (node, store) = (self.identity.node, Arc::clone(&self.store));
-        let placement = self
-            .members
-            .placement(group)
-            .filter(|placement| placement.is_new && placement.restart.is_none() && placement.voters.contains(&node));
+        let (node, store) = (self.identity.node, Arc::clone(&self.host.store));
+        let placement =
+            self.host.members.placement(group).filter(|placement| {
+                placement.is_new && placement.restart.is_none() && placement.voters.contains(&node)
+            });
         let Some(term) = placement.as_ref().and_then(added::restart_term) else {
             return Ok(placement.map(|placement| placement.voters));
         };
@@ -109,12 +94,12 @@ impl Inner {
             .await?
             .map_err(io::Error::other)?;
         let (sender, written) = oneshot::channel();
-        self.store.barrier(Box::new(move |result| drop(sender.send(result))));
+        self.host.store.barrier(Box::new(move |result| drop(sender.send(result))));
         written.await.unwrap_or(Err(storage::Error::Closed)).map(|()| None).map_err(io::Error::other)
     }
 
     async fn prepare_growth(&self) -> Result<(), ClusterError> {
-        self.require(Capability::QueueMoves)?;
+        self.host.require(Capability::QueueMoves)?;
         self.record().await
     }
 }

@@ -5,14 +5,14 @@ use std::{sync::Arc, time::Duration};
 
 use prost::Message as _;
 use proto::generated::peer::PeerPositions;
+use replication_core::{
+    blocking,
+    peers::{health::ROUND, history::Reverted},
+};
 use tokio::time::Instant;
 
 use super::{Inner, Replication};
-use crate::{
-    blocking,
-    cluster::founding::FoundingError,
-    peers::{health::ROUND, history::Reverted},
-};
+use crate::cluster::founding::FoundingError;
 
 /// Key of the record in the store.
 const POSITIONS: &str = "peer-positions";
@@ -25,7 +25,7 @@ impl Replication {
     ///
     /// Cancel safe.
     pub async fn reverted(&self) -> Reverted {
-        self.0.peers.history().reverted().await
+        self.0.host.peers.history().reverted().await
     }
 
     /// Writes what the peers have last reported of their replicas to the store. To be called before the node stops.
@@ -37,18 +37,20 @@ impl Replication {
 impl Inner {
     /// Reads the record. To be called before the first connection to a peer.
     pub(super) fn restore_positions(&self) -> Result<(), FoundingError> {
-        let Some(record) = self.store.read_node_value(POSITIONS)? else { return Ok(()) };
-        Ok(self.peers.history().restore(&self.identity.cluster_id, record)?)
+        let Some(record) = self.host.store.read_node_value(POSITIONS)? else { return Ok(()) };
+        Ok(self.host.peers.history().restore(&self.identity.cluster_id, record)?)
     }
 
     /// Writes the record when that is due, until the future is dropped.
     pub(super) async fn keep_positions(self: Arc<Self>) {
         let (mut saved, mut saved_at) = (self.positions(), Instant::now());
         loop {
-            self.rounds.next(ROUND).await;
+            self.host.rounds.next(ROUND).await;
             let record = self.positions();
             let mut changed = record.peers.iter().filter(|peer| !saved.peers.contains(peer));
-            if changed.any(|peer| saved_at.elapsed() >= SAVE_EVERY || !self.liveness.is_up(types::NodeId(peer.node))) {
+            if changed
+                .any(|peer| saved_at.elapsed() >= SAVE_EVERY || !self.host.liveness.is_up(types::NodeId(peer.node)))
+            {
                 self.save_positions(&record).await;
                 (saved, saved_at) = (record, Instant::now());
             }
@@ -56,17 +58,17 @@ impl Inner {
     }
 
     fn positions(&self) -> PeerPositions {
-        self.peers.history().record(&self.identity.cluster_id, &self.peers.nodes())
+        self.host.peers.history().record(&self.identity.cluster_id, &self.host.peers.nodes())
     }
 
     async fn save_positions(&self, record: &PeerPositions) {
         // A write to a full disk would stop the node.
-        if record.peers.is_empty() || self.store.is_full() {
+        if record.peers.is_empty() || self.host.store.is_full() {
             return;
         }
-        let (store, record) = (Arc::clone(&self.store), record.encode_to_vec());
+        let (store, record) = (Arc::clone(&self.host.store), record.encode_to_vec());
         let write = move || store.write_node_value(POSITIONS, record.into());
-        if let Ok(Err(error)) = blocking::read(self.store.is_in_memory(), write).await {
+        if let Ok(Err(error)) = blocking::read(self.host.store.is_in_memory(), write).await {
             tracing::warn!(%error, "cannot save the log positions of the other nodes' replicas");
         }
     }

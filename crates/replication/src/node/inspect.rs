@@ -1,9 +1,10 @@
 //! Raft's view of this node's replicas, for tests that compare them.
 
 use openraft::async_runtime::WatchReceiver;
+use replication_core::{machine::Machine, raft::group::Group, witness::EntryId};
 use types::{GroupId, NodeId};
 
-use crate::{machine::Machine, node::Replication, raft::group::Group, witness::EntryId};
+use crate::node::Replication;
 
 /// The state of one replica, as Raft sees it.
 #[derive(Clone, Debug)]
@@ -33,7 +34,7 @@ impl Replication {
 
     /// Limits the entry caches of a node whose resources are not watched, so that its readers reach the store.
     pub fn limit_entry_caches(&self, bytes: usize) {
-        self.0.caches.set_limit(bytes);
+        self.0.host.caches.set_limit(bytes);
     }
 }
 

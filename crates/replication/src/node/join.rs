@@ -2,18 +2,18 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use storage::LogStore;
-use telemetry::{BoxFuture, Shutdown, task::TaskKind};
-use types::{GroupId, ShortStr};
-
-use super::peer_service::PeerService;
-use crate::{
+use replication_core::{
     clock::Clock,
-    cluster::founding::{Founding, FoundingError, Identity},
     config::{Config, Hints, Hold},
     peers::{self, Node, Service},
     queues::chores::first_session_serial,
 };
+use storage::LogStore;
+use telemetry::{BoxFuture, Shutdown};
+use types::{GroupId, ShortStr};
+
+use super::peer_service::PeerService;
+use crate::cluster::founding::{Founding, FoundingError, Identity};
 
 /// Key of the number of the latest incarnation.
 const BOOT: &str = "boot";
@@ -141,11 +141,7 @@ impl Joined {
         let peer_service = Arc::new(PeerService::new(founding));
         let node: Arc<dyn Node> = peer_service.clone();
         let service = Service { local: Arc::clone(&peer_service.local), node };
-        telemetry::task::spawn(TaskKind::Critical(shutdown.clone()), "peer server", async move {
-            if let Err(error) = peers::serve(service, listener).await {
-                tracing::error!(%error, "the server for other nodes failed");
-            }
-        });
+        peers::start_server(service, listener, &shutdown);
         let identity = peer_service.founding.complete(&store, missing).await?;
         let boot = next_boot(&store, &config.environment.clock).map_err(FoundingError::from)?;
         Ok(Joined { config, zone: hints.zone, hold: hints.hold, identity, boot, store, peer_service, shutdown })

@@ -14,11 +14,9 @@ use std::{
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use metadata::{ClusterCommand, MoveCommand, Phase};
 use queue::{Command, Move, Refusal, Reply};
+use replication_core::{host::Host, queues::shard::ShardMachine, raft::group::Group, rounds};
 use tokio::time::{Instant, sleep, timeout};
 use types::{Blob, GroupId, QueueId};
-
-use super::Inner;
-use crate::{queues::shard::ShardMachine, raft::group::Group, rounds};
 
 /// How often the mover looks for work while the metadata has no moves.
 const IDLE_ROUND: Duration = Duration::from_secs(1);
@@ -42,15 +40,20 @@ enum Job {
     CatchUp(MoveCommand),
 }
 
-impl Inner {
+/// The task that moves queues.
+pub(super) struct Mover {
+    pub(super) host: Arc<Host>,
+}
+
+impl Mover {
     /// Runs until the future is dropped.
-    pub(super) async fn move_queues(self: Arc<Self>) {
-        let (mut changes, mut running) = (self.router.subscribe(), FuturesUnordered::new());
+    pub(super) async fn run(self) {
+        let (mut changes, mut running) = (self.host.router.subscribe(), FuturesUnordered::new());
         let (mut busy, mut delayed) = (BTreeSet::new(), BTreeMap::<QueueId, Instant>::new());
         loop {
             delayed.retain(|_, until| *until > Instant::now());
             let shards: Vec<Shard> =
-                self.shards.read().values().filter(|group| !busy.contains(&group.id)).cloned().collect();
+                self.host.shards.read().values().filter(|group| !busy.contains(&group.id)).cloned().collect();
             for group in shards.into_iter().filter(|group| group.is_leader()) {
                 if let Some(job) = self.next_job(&group, &delayed) {
                     busy.insert(group.id);
@@ -58,7 +61,7 @@ impl Inner {
                 }
             }
             let is_idle = {
-                let meta = self.meta.read();
+                let meta = self.host.meta.read();
                 meta.moves().wanted.is_empty() && meta.moves().attempts.is_empty()
             };
             tokio::select! {
@@ -67,7 +70,7 @@ impl Inner {
                     delayed.extend(failed);
                 }
                 _ = changes.changed() => {}
-                () = self.rounds.next(if is_idle { IDLE_ROUND } else { rounds::SHORT }) => {}
+                () = self.host.rounds.next(if is_idle { IDLE_ROUND } else { rounds::SHORT }) => {}
             }
         }
     }
@@ -77,7 +80,7 @@ impl Inner {
             let machine = shard.machine.lock();
             (machine.queues().epoch(), machine.queues().last_attempt(), machine.queues().transit())
         };
-        let (group, meta) = (shard.id, self.meta.read());
+        let (group, meta) = (shard.id, self.host.meta.read());
         let (moves, is_here) =
             (meta.moves(), |queue| meta.queue_by_id(queue).is_some_and(|queue| queue.group == group));
         if let Some((number, own)) = moves.attempts.iter().find(|(_, own)| own.from == group || own.to == group) {
@@ -85,8 +88,8 @@ impl Inner {
                 return Some(Job::Conclude(*number, "the leader of its group has changed"));
             }
             // A source that is down must not keep this group from its other moves.
-            let is_heard = |node| node == self.identity.node || self.liveness.silent_for(node) < STEP_TIMEOUT;
-            let is_orphan = !moves.has_paused(*number) && !self.members.has_majority(own.from, is_heard);
+            let is_heard = |node| node == self.host.node || self.host.liveness.silent_for(node) < STEP_TIMEOUT;
+            let is_orphan = !moves.has_paused(*number) && !self.host.members.has_majority(own.from, is_heard);
             return is_orphan.then_some(Job::Conclude(*number, "its group has no majority"));
         }
         if epoch > moves.epoch(group) || attempt > moves.last_attempt {
@@ -106,8 +109,15 @@ impl Inner {
         let (group, mut failed) = (shard.id, None);
         let outcome = match job {
             Job::Attempt(queue) => self.attempt(&shard, queue).await.map(|is_aborted| {
-                let failures =
-                    self.meta.read().moves().wanted.get(&queue).map(|wanted| wanted.failures).filter(|_| is_aborted);
+                let failures = self
+                    .host
+                    .meta
+                    .read()
+                    .moves()
+                    .wanted
+                    .get(&queue)
+                    .map(|wanted| wanted.failures)
+                    .filter(|_| is_aborted);
                 failed = failures.map(|count| {
                     (queue, Instant::now() + RETRY_DELAY * (1 << count.saturating_sub(1).min(RETRY_DOUBLINGS_MAX)))
                 });
@@ -125,14 +135,14 @@ impl Inner {
 
     /// Proposes a step to the metadata, and returns whether it was accepted.
     async fn decide(&self, command: MoveCommand) -> Outcome<bool> {
-        let change = self.meta.change(&metadata::Command::Cluster(ClusterCommand::Move(command))).await;
+        let change = self.host.meta.change(&metadata::Command::Cluster(ClusterCommand::Move(command))).await;
         Ok(matches!(change.map_err(|error| error.to_string())?.reply, metadata::Reply::Done(_)))
     }
 
     /// Submits a step to a group at once. The future waits for its reply.
     fn step(&self, group: GroupId, step: Move, blob: Blob) -> impl Future<Output = Outcome<Reply>> + use<> {
         let (reply, limit) =
-            (self.router.ask(group, Command::Move(step), blob), STEP_TIMEOUT + self.sync_of_cluster() * 4);
+            (self.host.router.ask(group, Command::Move(step), blob), STEP_TIMEOUT + self.host.sync_of_cluster() * 4);
         async move {
             let why = match timeout(limit, reply).await {
                 Err(_) => "did not answer in time",

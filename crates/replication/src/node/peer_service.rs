@@ -9,18 +9,18 @@ use proto::generated::peer::{
     Alarms, BodiesReply, Counts, FoundReply, FoundRequest, Health, JoinReply, JoinRequest, Message, ReplaceableReply,
     ReplaceableRequest,
 };
-use types::{GroupId, NodeId};
-
-use super::Inner;
-use crate::{
+use replication_core::{
     api::{AskError, BoxFuture},
     blocking,
-    cluster::founding::Founding,
     peers::announcement::Announcement,
     peers::ask::Question,
     peers::{Local, Node, PortBox, history::History},
     queues::repair::supply,
 };
+use types::{GroupId, NodeId};
+
+use super::Inner;
+use crate::cluster::founding::Founding;
 
 /// Answers the requests of other nodes. `inner` and `local` are set while the node starts.
 pub(super) struct PeerService {
@@ -43,55 +43,48 @@ impl PeerService {
 
 impl Node for PeerService {
     fn port(&self, group: GroupId) -> Option<PortBox> {
-        let inner = self.inner.get()?;
-        let port: PortBox = if group == GroupId::META {
-            inner.meta_group.get()?.clone()
-        } else {
-            inner.shards.read().get(&group)?.clone()
-        };
-        Some(port)
+        self.inner.get()?.host.port(group)
     }
 
     fn history(&self) -> Option<&History> {
-        Some(self.inner.get()?.peers.history())
+        Some(self.inner.get()?.host.peers.history())
     }
 
     fn forwarded(&self, from: NodeId, message: Message) {
-        let (Some(inner), Some(kind)) = (self.inner.get(), message.kind) else { return };
-        if let Err(error) = inner.handle(from, kind) {
-            tracing::error!(peer = inner.members.name(from), %error, "dropped a message from a peer that cannot be decoded");
+        if let Some(inner) = self.inner.get() {
+            inner.host.receive(from, message);
         }
     }
 
     fn alarms(&self, from: NodeId, alarms: Alarms) {
         if let Some(inner) = self.inner.get() {
-            inner.alarms.heard(from, alarms);
+            inner.host.alarms.heard(from, alarms);
         }
     }
 
     fn counts(&self, from: NodeId, counts: Counts) {
         if let Some(inner) = self.inner.get() {
-            inner.counts.heard(from, counts);
+            inner.host.counts.heard(from, counts);
         }
     }
 
     fn health(&self, from: NodeId, health: Health) {
         if let Some(inner) = self.inner.get() {
-            inner.health.heard(from, &health);
+            inner.host.health.heard(from, &health);
             let durable = health.replicas.iter().filter_map(|replica| replica.durable.as_ref());
-            inner.peers.history().remember(from, durable);
+            inner.host.peers.history().remember(from, durable);
         }
     }
 
     fn ask(&self, from: NodeId, question: Question) -> BoxFuture<Result<Bytes, AskError>> {
         match self.inner.get() {
-            Some(inner) => Arc::clone(&inner.asking).answering(from, question),
+            Some(inner) => Arc::clone(&inner.host.asking).answering(from, question),
             None => Box::pin(async { Err(AskError::Refused("it is starting".to_owned())) }),
         }
     }
 
     fn bodies(&self, group: GroupId, indexes: Vec<u64>) -> BoxFuture<Option<BodiesReply>> {
-        let replica = self.inner.get().and_then(|inner| inner.shards.read().get(&group).cloned());
+        let replica = self.inner.get().and_then(|inner| inner.host.shards.read().get(&group).cloned());
         Box::pin(async move {
             let replica = replica?;
             blocking::read(replica.bodies.store.is_in_memory(), move || supply::read(&replica, &indexes)).await.ok()
@@ -113,20 +106,20 @@ impl Node for PeerService {
 
     fn seen(&self, peer: NodeId, boot: u64, announced: Announcement) {
         if let Some(inner) = self.inner.get() {
-            inner.liveness.seen(peer, boot, announced);
+            inner.host.liveness.seen(peer, boot, announced);
         }
     }
 
     fn stream(&self, peer: NodeId, boot: u64, is_open: bool) {
         match self.inner.get() {
-            Some(inner) if is_open => inner.liveness.stream_opened(peer, boot),
-            Some(inner) => inner.liveness.stream_closed(peer, boot),
+            Some(inner) if is_open => inner.host.liveness.stream_opened(peer, boot),
+            Some(inner) => inner.host.liveness.stream_closed(peer, boot),
             None => {}
         }
     }
 
     fn is_short_of_disk(&self) -> bool {
-        self.inner.get().is_some_and(|inner| inner.alarms.is_short_of_disk())
+        self.inner.get().is_some_and(|inner| inner.host.alarms.is_short_of_disk())
     }
 
     fn found(&self, request: FoundRequest) -> FoundReply {
@@ -147,11 +140,11 @@ impl Node for PeerService {
     }
 
     fn whereabouts(&self, peer: NodeId) -> Option<(String, String)> {
-        let member = self.inner.get()?.members.get(peer)?;
+        let member = self.inner.get()?.host.members.get(peer)?;
         Some((member.name.to_string_lossy(), member.address))
     }
 
     fn is_gone(&self, peer: NodeId) -> bool {
-        self.inner.get().is_some_and(|inner| inner.members.is_refused(peer))
+        self.inner.get().is_some_and(|inner| inner.host.members.is_refused(peer))
     }
 }

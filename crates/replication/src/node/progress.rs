@@ -10,15 +10,15 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::Instant;
-use types::{GroupId, NodeId};
-
-use super::{Inner, Replication};
-use crate::{
+use replication_core::{
     machine::Machine,
     peers::health::{Lag, ROUND, ReplicaReport},
     raft::group::Group,
 };
+use tokio::time::Instant;
+use types::{GroupId, NodeId};
+
+use super::{Inner, Replication};
 
 /// A replica is stuck when it is behind and has not advanced for this long. That is longer than a failover, and than the
 /// ten seconds for which a leader's disk may stall.
@@ -56,7 +56,14 @@ impl Replication {
     /// Returns the groups that go on without this node's replica, which makes no progress. The node is not ready while there
     /// are any. A group that is stuck on all nodes is not among them, since clients are no better off elsewhere.
     pub fn left_behind_in(&self) -> Vec<GroupId> {
-        self.0.health.stuck().into_iter().filter(|(_, lag)| *lag == Lag::Committed).map(|(group, _)| group).collect()
+        self.0
+            .host
+            .health
+            .stuck()
+            .into_iter()
+            .filter(|(_, lag)| *lag == Lag::Committed)
+            .map(|(group, _)| group)
+            .collect()
     }
 }
 
@@ -106,29 +113,30 @@ impl Waiting {
 
 impl Inner {
     pub(super) fn stuck_replicas(&self) -> Vec<StuckReplicas> {
-        let named = |(node, groups): (NodeId, _)| StuckReplicas { node: self.members.name(node), groups };
-        self.health.stuck_replicas(self.identity.node).into_iter().map(named).collect()
+        let named = |(node, groups): (NodeId, _)| StuckReplicas { node: self.host.members.name(node), groups };
+        self.host.health.stuck_replicas(self.identity.node).into_iter().map(named).collect()
     }
 
     /// Looks at this node's replicas each second, until the future is dropped.
     pub(super) async fn watch_progress(self: Arc<Self>) {
         let mut waiting = Waiting::default();
         loop {
-            self.rounds.next(ROUND).await;
+            self.host.rounds.next(ROUND).await;
             self.note_need_of_peers();
-            self.report_faults();
-            let meta = self.meta_group.get().map(|group| Sample::of(group));
-            let shards: Vec<_> = self.shards.read().values().cloned().collect();
+            self.disks.report_faults();
+            let meta = self.host.meta_group.get().map(|group| Sample::of(group));
+            let shards: Vec<_> = self.host.shards.read().values().cloned().collect();
             let samples: BTreeMap<_, _> = shards.iter().map(|group| Sample::of(group)).chain(meta).collect();
-            self.health.set_reports(samples.iter().map(|(group, sample)| (*group, sample.report)).collect());
-            let shards = (1..=self.shard_count()).map(GroupId).filter(|group| self.members.concerns(*group));
+            self.host.health.set_reports(samples.iter().map(|(group, sample)| (*group, sample.report)).collect());
+            let shards = (1..=self.host.shard_count()).map(GroupId).filter(|group| self.host.members.concerns(*group));
             let behind = std::iter::once(GroupId::META).chain(shards).filter_map(|group| {
                 // A replica that could not be opened has applied nothing.
                 let sample = samples.get(&group).copied().unwrap_or_default();
-                Some((group, sample, sample.lag(&self.health.reports_of(group))?))
+                Some((group, sample, sample.lag(&self.host.health.reports_of(group))?))
             });
-            let sync = self.health.sync_of(self.identity.node, self.identity.node).max(self.sync_of_cluster());
-            let limit = STUCK_AFTER.max(self.config.timers.election_max * 4) + sync * STUCK_AFTER_SYNCS;
+            let sync =
+                self.host.health.sync_of(self.identity.node, self.identity.node).max(self.host.sync_of_cluster());
+            let limit = STUCK_AFTER.max(self.host.config.timers.election_max * 4) + sync * STUCK_AFTER_SYNCS;
             self.set_stuck(waiting.stuck(&behind.collect::<Vec<_>>(), Instant::now(), limit));
         }
     }
@@ -137,20 +145,16 @@ impl Inner {
     pub(super) fn note_need_of_peers(&self) {
         let has_others = |voters: BTreeSet<NodeId>| voters.iter().any(|voter| *voter != self.identity.node);
         // A node that has just joined knows no voters yet.
-        if let Some(voters) = self.meta_group.get().map(|group| group.voters()).filter(|voters| !voters.is_empty()) {
-            self.health.set_needs_peers(has_others(voters));
+        if let Some(voters) = self.host.meta_group.get().map(|group| group.voters()).filter(|voters| !voters.is_empty())
+        {
+            self.host.health.set_needs_peers(has_others(voters));
         }
     }
 
-    /// Returns how long a majority of all members takes for a sync.
-    pub(super) fn sync_of_cluster(&self) -> Duration {
-        self.health.sync_of_majority(self.identity.node, &self.members.nodes().into_iter().collect())
-    }
-
     fn set_stuck(&self, stuck: BTreeMap<GroupId, Lag>) {
-        let before = self.health.stuck();
+        let before = self.host.health.stuck();
         for group_id in stuck.keys().filter(|group| !before.contains_key(group)) {
-            let (disk_hangs, disk_is_full) = (self.health.is_stalled(), self.store.is_full());
+            let (disk_hangs, disk_is_full) = (self.host.health.is_stalled(), self.host.store.is_full());
             tracing::error!(
                 %group_id,
                 disk_hangs,
@@ -161,14 +165,14 @@ impl Inner {
         for group_id in before.keys().filter(|group| !stuck.contains_key(group)) {
             tracing::info!(%group_id, "the group's replica on this node is no longer stuck");
         }
-        self.health.set_stuck(stuck);
+        self.host.health.set_stuck(stuck);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log_codec::log_id;
+    use replication_core::log_codec::log_id;
 
     fn report(applied: u64, last: u64, leads: bool) -> ReplicaReport {
         ReplicaReport { applied, last: Some(log_id(1, 1, last)), leads, ..ReplicaReport::default() }

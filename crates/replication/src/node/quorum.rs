@@ -12,10 +12,10 @@ use proto::{
     generated::peer::{CaughtUpReply, CaughtUpVoters},
     requests::{Nothing, PeerRequest},
 };
+use replication_core::{machine::Machine, raft::group::Group};
 use types::{GroupId, NodeId};
 
 use super::{Inner, Replication};
-use crate::{machine::Machine, raft::group::Group};
 
 /// How long a leader may take to say how far its voters are.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -60,7 +60,7 @@ impl Replication {
     pub async fn critical_groups(&self) -> Vec<CriticalGroup> {
         let inner = &self.0;
         let own = inner.identity.node;
-        if inner.members.nodes().iter().all(|node| *node == own) {
+        if inner.host.members.nodes().iter().all(|node| *node == own) {
             return Vec::new();
         }
         let standings = inner.standings();
@@ -69,7 +69,7 @@ impl Replication {
         let told: BTreeMap<NodeId, Told> = futures_util::future::join_all(asked).await.into_iter().collect();
         let is_critical = |standing: &Standing| {
             let told = standing.leader.and_then(|leader| told.get(&leader)).unwrap_or(&Told::Nothing);
-            let is_up = |node| inner.liveness.is_up(node) && inner.health.could_lead(node, standing.group);
+            let is_up = |node| inner.host.liveness.is_up(node) && inner.host.health.could_lead(node, standing.group);
             needs(own, &standing.voters, |node| is_up(node) && told.has(standing.group, node))
         };
         let critical = standings.iter().filter(|standing| !inner.is_optional(standing.group) && is_critical(standing));
@@ -105,8 +105,8 @@ fn needs(own: NodeId, voters: &[BTreeSet<NodeId>], is_fit: impl Fn(NodeId) -> bo
 
 impl Inner {
     fn standings(&self) -> Vec<Standing> {
-        let meta = self.meta_group.get().map(|group| standing(group));
-        let shards = self.shards.read();
+        let meta = self.host.meta_group.get().map(|group| standing(group));
+        let shards = self.host.shards.read();
         meta.into_iter().chain(shards.values().map(|group| standing(group))).collect()
     }
 
@@ -114,7 +114,7 @@ impl Inner {
         if leader == self.identity.node {
             return Told::CaughtUp(self.caught_up());
         }
-        let Ok(answer) = self.asking.request(leader, PeerRequest::CaughtUp(Nothing {}), LIMIT).await else {
+        let Ok(answer) = self.host.asking.request(leader, PeerRequest::CaughtUp(Nothing {}), LIMIT).await else {
             return Told::Nothing;
         };
         let Some(reply) = CaughtUpReply::decode(answer).ok().filter(|reply| reply.is_known) else {
@@ -135,14 +135,15 @@ impl Inner {
 
     /// Returns the voters that have caught up, for each group that this node leads.
     fn caught_up(&self) -> CaughtUp {
-        let meta = self.meta_group.get().and_then(|group| self.caught_up_with(group));
-        let shards: Vec<_> = self.shards.read().values().cloned().collect();
+        let meta = self.host.meta_group.get().and_then(|group| self.caught_up_with(group));
+        let shards: Vec<_> = self.host.shards.read().values().cloned().collect();
         meta.into_iter().chain(shards.iter().filter_map(|group| self.caught_up_with(group))).collect()
     }
 
     fn caught_up_with<M: Machine>(&self, group: &Group<M>) -> Option<(GroupId, BTreeSet<NodeId>)> {
-        let is_there =
-            |node: &NodeId| *node == self.identity.node || (self.liveness.is_up(*node) && group.is_caught_up(*node));
+        let is_there = |node: &NodeId| {
+            *node == self.identity.node || (self.host.liveness.is_up(*node) && group.is_caught_up(*node))
+        };
         group.is_leader().then(|| (group.id, group.voters().into_iter().filter(is_there).collect()))
     }
 }

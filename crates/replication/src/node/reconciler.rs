@@ -4,16 +4,18 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use metadata::{Admission, Cluster, ClusterCommand, Command, MemberState};
+use replication_core::{
+    blocking,
+    host::Host,
+    peers::PeerAddress,
+    queues::shard::ShardMachine,
+    raft::group::{Context, Group},
+};
 use tokio::time::Instant;
 use types::GroupId;
 
 use super::Inner;
-use crate::{
-    blocking,
-    cluster::{added, founding},
-    queues::shard::ShardMachine,
-    raft::group::{Context, Group},
-};
+use crate::cluster::{added, founding};
 
 /// How often the reconciler looks for something that was left undone.
 const ROUND: Duration = Duration::from_secs(1);
@@ -30,12 +32,12 @@ pub(super) struct Reconciler {
 impl Reconciler {
     /// Runs until the node stops.
     pub(super) async fn run(self) {
-        let mut changes = self.inner.members.subscribe();
+        let mut changes = self.inner.host.members.subscribe();
         let mut remembered = Cluster::default();
         let (mut unwanted, mut shards) = (BTreeMap::new(), self.inner.identity.shards);
         loop {
-            if let Some(cluster) = self.inner.members.recorded() {
-                self.inner.link_members();
+            if let Some(cluster) = self.inner.host.members.recorded() {
+                self.link_members();
                 let count = cluster.shard_count();
                 if count > shards && self.remember_shards(count).await {
                     shards = count;
@@ -44,14 +46,28 @@ impl Reconciler {
                     remembered = cluster;
                 }
                 self.groups(shards.min(count), &mut unwanted).await;
-                self.inner.restart_groups().await;
+                self.inner.recovery.restart_groups().await;
                 self.say_where().await;
             }
             self.inner.say_zone().await;
             self.inner.mark_data_format().await;
             // The sender is as old as the node: it is not dropped.
-            tokio::time::timeout_at(self.inner.rounds.after(Instant::now(), ROUND), changes.changed()).await.ok();
+            tokio::time::timeout_at(self.inner.host.rounds.after(Instant::now(), ROUND), changes.changed()).await.ok();
         }
+    }
+
+    /// Opens and closes links, so that there is one to each other member that is not shut out.
+    fn link_members(&self) {
+        let Inner { host, identity, .. } = &*self.inner;
+        let cluster = host.members.cluster();
+        // Two members with one name have one address, and only the newer one answers there.
+        let is_peer = |node| node != identity.node && !host.members.is_refused(node);
+        let addresses = cluster.members.values().filter(|member| is_peer(member.node)).map(|member| PeerAddress {
+            node: member.node,
+            name: member.name.to_string(),
+            address: host.config.address_of(member, &identity.founded),
+        });
+        host.peers.set(&addresses.collect::<Vec<_>>());
     }
 
     /// Stores the members for the next start. Returns whether that succeeded.
@@ -77,32 +93,24 @@ impl Reconciler {
         })
     }
 
-    async fn close(&self, group: GroupId) {
-        self.inner.routes.batchers.write().remove(&group);
-        let closing = self.inner.shards.write().remove(&group);
-        if let Some(closing) = closing {
-            closing.close().await;
-        }
-    }
-
     /// Opens and closes replicas, so that this node has those that are placed here.
     async fn groups(&self, shards: u32, unwanted: &mut BTreeMap<GroupId, Instant>) {
         let inner = &self.inner;
         for group in (1..=shards).map(GroupId) {
-            let replica = inner.shards.read().get(&group).cloned();
-            let is_unwanted = !inner.members.concerns(group);
+            let replica = inner.host.shards.read().get(&group).cloned();
+            let is_unwanted = !inner.host.members.concerns(group);
             let since = is_unwanted.then(|| *unwanted.entry(group).or_insert_with(Instant::now));
             if since.is_none() {
                 unwanted.remove(&group);
             }
-            let restart_term = inner.members.placement(group).as_ref().and_then(added::restart_term);
+            let restart_term = inner.host.members.placement(group).as_ref().and_then(added::restart_term);
             match replica {
                 // It was copying the replica that is lost.
                 Some(replica)
                     if restart_term.is_some_and(|term| replica.term() < term)
                         && !replica.is_alone(inner.identity.node) =>
                 {
-                    self.close(group).await
+                    inner.host.close_shard(group).await
                 }
                 None if !is_unwanted => {
                     tracing::info!(group_id = %group, "creating a replica of the group on this node");
@@ -113,7 +121,9 @@ impl Reconciler {
                 Some(replica) if is_unwanted && (self.is_needed(group, &replica) || self.may_be_last(group)) => {
                     unwanted.remove(&group);
                 }
-                Some(_) if since.is_some_and(|since| since.elapsed() >= UNWANTED_FOR) => self.close(group).await,
+                Some(_) if since.is_some_and(|since| since.elapsed() >= UNWANTED_FOR) => {
+                    inner.host.close_shard(group).await
+                }
                 Some(_) | None => {}
             }
         }
@@ -128,22 +138,23 @@ impl Reconciler {
             return true;
         }
         // Who was removed while it was away knows nothing of that; but who leads now does not send it anything.
-        let leader_term = self.inner.client(group).known_leader_term();
-        replica.is_plain_voter(node, self.inner.members.moved_at(group))
+        let leader_term = self.inner.host.client(group).known_leader_term();
+        replica.is_plain_voter(node, self.inner.host.members.moved_at(group))
             && leader_term.is_none_or(|term| term == replica.term())
     }
 
     /// Returns whether a group has no majority, so that a replica which it has left behind may be the best one to recover from.
     fn may_be_last(&self, group: GroupId) -> bool {
-        let Inner { members, identity, liveness, .. } = &*self.inner;
-        let stays = members.get(identity.node).is_some_and(|own| own.state != MemberState::Leaving);
+        let Host { members, node, liveness, .. } = &*self.inner.host;
+        let stays = members.get(*node).is_some_and(|own| own.state != MemberState::Leaving);
         stays && !members.has_majority(group, |node| liveness.is_up(node))
     }
 
     /// Reports this node's address to the cluster when it has changed.
     async fn say_where(&self) {
         let inner = &self.inner;
-        let (Some(own), Some(address)) = (inner.members.get(inner.identity.node), inner.config.own_address()) else {
+        let (Some(own), Some(address)) = (inner.host.members.get(inner.identity.node), inner.host.config.own_address())
+        else {
             return;
         };
         if own.address == address {
@@ -152,6 +163,6 @@ impl Reconciler {
         let (name, uuid) = (own.name, inner.identity.uuid.clone());
         let moved = Admission { name, uuid, address, replaces: None };
         // Unanswered, it is told again.
-        inner.meta.propose(&Command::Cluster(ClusterCommand::Admit(moved))).await.ok();
+        inner.host.meta.propose(&Command::Cluster(ClusterCommand::Admit(moved))).await.ok();
     }
 }

@@ -22,22 +22,20 @@ use capabilities::Capability;
 use futures_util::future::join_all;
 use metadata::{ClusterCommand, Command, GroupRestart, MemberState, Recovery, Reply, Restart, term_of_round};
 use proto::generated::peer::RecoveryRequest;
+use replication_core::{api::BoxFuture, host::Host};
 use tokio::{sync::Mutex, time::sleep};
 use types::{GroupId, NodeId};
 
 pub use self::plan::{GroupRecovery, RecoveryPlan};
 pub(super) use self::survivor::answer;
-use super::{ClusterError, Inner, Replication};
-use crate::{
-    api::BoxFuture,
-    cluster::{recover::ORDER, survey::Survey},
-};
+use super::{ClusterError, Replication};
+use crate::cluster::{recover::ORDER, survey::Survey};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// This node's state in recoveries.
-#[derive(Debug, Default)]
-pub(super) struct State {
+/// This node's part in recoveries.
+pub(super) struct Recoverer {
+    host: Arc<Host>,
     /// Set until the order of `recover-lost-majority` is carried out.
     is_ordered: AtomicBool,
     /// Held while a request is served.
@@ -52,7 +50,11 @@ enum Fence {
     ClusterId,
 }
 
-impl State {
+impl Recoverer {
+    pub(super) fn new(host: Arc<Host>) -> Self {
+        Recoverer { host, is_ordered: AtomicBool::new(false), serving: Mutex::default() }
+    }
+
     pub(super) fn is_ordered(&self) -> bool {
         self.is_ordered.load(Ordering::Relaxed)
     }
@@ -64,11 +66,11 @@ impl Replication {
     /// # Errors
     /// When a member that is up does not answer.
     pub fn plan_recovery(&self) -> BoxFuture<Result<RecoveryPlan, ClusterError>> {
-        let inner = Arc::clone(&self.0);
+        let recovery = Arc::clone(&self.0.recovery);
         Box::pin(async move {
-            let lost = inner.members_down();
-            let survey = inner.survey(&lost, RecoveryRequest::default()).await?;
-            Ok(inner.describe(&lost, &survey))
+            let lost = recovery.members_down();
+            let survey = recovery.survey(&lost, RecoveryRequest::default()).await?;
+            Ok(recovery.describe(&lost, &survey))
         })
     }
 
@@ -83,24 +85,24 @@ impl Replication {
         names: BTreeSet<String>,
         with_metadata: bool,
     ) -> BoxFuture<Result<RecoveryPlan, ClusterError>> {
-        let inner = Arc::clone(&self.0);
+        let recovery = Arc::clone(&self.0.recovery);
         Box::pin(async move {
-            let lost = inner.members_down();
-            let down: BTreeSet<String> = lost.iter().map(|node| inner.members.name(*node)).collect();
+            let lost = recovery.members_down();
+            let down: BTreeSet<String> = lost.iter().map(|node| recovery.host.members.name(*node)).collect();
             if let Some(name) = down.difference(&names).next() {
                 return refused(format!("node {name} is down too: start it, or name it as lost"));
             }
-            let cluster = inner.members.cluster();
+            let cluster = recovery.host.members.cluster();
             // A name that is no member's may be of a node that an earlier run has removed.
             if let Some(name) = names.difference(&down).find(|name| cluster.by_name(name.as_bytes()).is_some()) {
                 return refused(format!("node {name} is running, so it is not lost"));
             }
-            inner.recover(&lost, Fence::ShutOut, with_metadata).await
+            recovery.recover(&lost, Fence::ShutOut, with_metadata).await
         })
     }
 }
 
-impl Inner {
+impl Recoverer {
     /// Carries out the order of `recover-lost-majority`, once these survivors are up.
     pub(super) async fn recover_as_ordered(self: Arc<Self>, survivors: BTreeSet<NodeId>) {
         let mut logged = None;
@@ -111,12 +113,12 @@ impl Inner {
             logged = Some(error);
             sleep(RETRY_DELAY).await;
         }
-        self.recovery.is_ordered.store(false, Ordering::Relaxed);
+        self.is_ordered.store(false, Ordering::Relaxed);
     }
 
     async fn try_order(&self, survivors: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
         let lost = self.members_down();
-        match lost.intersection(survivors).find(|node| !self.members.is_refused(**node)) {
+        match lost.intersection(survivors).find(|node| !self.host.members.is_refused(**node)) {
             Some(node) => self.check_order_is_obsolete(*node, &lost).await?,
             None if survivors.len() == 1 => drop(self.recover(&lost, Fence::ClusterId, true).await?),
             None => drop(self.recover(&lost, Fence::ShutOut, true).await?),
@@ -127,8 +129,9 @@ impl Inner {
     /// Fails while the order has to wait for a survivor. It need not if the metadata has a majority again.
     async fn check_order_is_obsolete(&self, awaited: NodeId, down: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
         let plan = self.describe(down, &self.survey(down, RecoveryRequest::default()).await?);
-        let name = self.members.name(awaited);
-        if self.silence_lacking(awaited).is_some() || plan.groups.iter().any(|group| group.group == GroupId::META) {
+        let name = self.host.members.name(awaited);
+        if self.host.silence_lacking(awaited).is_some() || plan.groups.iter().any(|group| group.group == GroupId::META)
+        {
             return refused(format!("node {name} is down: start it, or run recover-lost-majority again without it"));
         }
         tracing::warn!(down = name, "the metadata has a majority again, so the ordered recovery is not carried out");
@@ -162,14 +165,14 @@ impl Inner {
         }
 
         // The answer also shows that this node has the current placements.
-        self.meta.propose(&Command::adopt(Capability::ForcedRecovery.format())).await?;
-        if let Some(record) = self.members.record_command() {
-            self.meta.propose(&Command::Cluster(record)).await?;
+        self.host.meta.propose(&Command::adopt(Capability::ForcedRecovery.format())).await?;
+        if let Some(record) = self.host.members.record_command() {
+            self.host.meta.propose(&Command::Cluster(record)).await?;
         }
         for &node in lost.difference(&shut_out) {
             // No new group may be placed on it. One that is joining or leaving refuses this, and gets none either.
             let drain = ClusterCommand::SetState { node, state: MemberState::Draining, force: false };
-            self.meta.propose(&Command::Cluster(drain)).await?;
+            self.host.meta.propose(&Command::Cluster(drain)).await?;
         }
         let survey = self.survey(lost, request).await?;
         let groups = self.checked_restarts(&survey, false)?;
@@ -177,25 +180,27 @@ impl Inner {
         plan.groups.extend(self.describe(lost, &survey).groups);
         plan.metadata_behind = 0;
         let decision = Command::Cluster(ClusterCommand::Recover(Recovery { lost: shut_out, groups }));
-        if let Reply::Refused(refusal) = self.meta.propose(&decision).await? {
+        if let Reply::Refused(refusal) = self.host.meta.propose(&decision).await? {
             return refused(format!("{}: run the recovery again", refusal.reply_text()));
         }
-        self.until(|inner| inner.members.cluster().placements.values().all(|group| group.pending_restart().is_none()))
-            .await;
+        super::admin::until(|| {
+            self.host.members.cluster().placements.values().all(|group| group.pending_restart().is_none())
+        })
+        .await;
         Ok(plan)
     }
 
     /// Returns the members that this node cannot reach.
     fn members_down(&self) -> BTreeSet<NodeId> {
-        let is_down = |node: &NodeId| *node != self.identity.node && !self.liveness.is_up(*node);
-        self.members.nodes().into_iter().filter(is_down).collect()
+        let is_down = |node: &NodeId| *node != self.host.node && !self.host.liveness.is_up(*node);
+        self.host.members.nodes().into_iter().filter(is_down).collect()
     }
 
     async fn survey(&self, lost: &BTreeSet<NodeId>, request: RecoveryRequest) -> Result<Survey, ClusterError> {
-        if self.expelled.load(Ordering::Relaxed) {
+        if self.host.expelled.load(Ordering::Relaxed) {
             return refused("this node is no longer a member of the cluster: ask one that is".to_owned());
         }
-        let cluster = self.members.cluster();
+        let cluster = self.host.members.cluster();
         if cluster.placements.is_empty() {
             return refused("this node has not copied the metadata: use another of the remaining nodes".to_owned());
         }
@@ -220,9 +225,9 @@ impl Inner {
             if let Some(node) = lost.iter().find(|node| reply.heard.contains(&node.0)) {
                 return refused(format!(
                     "node {} has not been silent for {} seconds (cluster.replace_after_ms), as node {} sees it: try again then",
-                    self.members.name(*node),
-                    self.config.timers.replace_after.as_secs(),
-                    self.members.name(*witness)
+                    self.host.members.name(*node),
+                    self.host.config.timers.replace_after.as_secs(),
+                    self.host.members.name(*witness)
                 ));
             }
         }
@@ -230,7 +235,7 @@ impl Inner {
     }
 
     fn checked_restarts(&self, survey: &Survey, with_metadata: bool) -> Result<Vec<GroupRestart>, ClusterError> {
-        let restarts = survey.restarts(self.meta.read().zones());
+        let restarts = survey.restarts(self.host.meta.read().zones());
         for GroupRestart { group, node, .. } in &restarts {
             if *group == GroupId::META && !with_metadata {
                 return refused(
@@ -240,7 +245,7 @@ impl Inner {
                 );
             }
             if survey.replicas(*group).iter().any(|(there, replica)| there == node && replica.has_failed) {
-                let name = self.members.name(*node);
+                let name = self.host.members.name(*node);
                 return refused(format!(
                     "the best replica of group {group}, on node {name}, has failed: restart that node first"
                 ));

@@ -20,12 +20,12 @@ impl Replication {
     /// copies, so the groups go on meanwhile. Not to be called on the runtime's threads.
     pub fn replicas(&self) -> Vec<ReplicaState> {
         let inner = &self.0;
-        let meta = inner.meta_group.get().map(|group| ReplicaState {
+        let meta = inner.host.meta_group.get().map(|group| ReplicaState {
             group: group.id,
             applied: group.applied(),
-            digest: inner.meta.read().digest(),
+            digest: inner.host.meta.read().digest(),
         });
-        let shards = inner.shards.read().values().cloned().collect::<Vec<_>>();
+        let shards = inner.host.shards.read().values().cloned().collect::<Vec<_>>();
         let shards = shards.into_iter().map(|group| {
             let applied = group.applied();
             let queues = group.machine.lock().queues().clone();

@@ -9,13 +9,13 @@ use std::{
 use bytes::Bytes;
 use prost::Message as _;
 use proto::requests::{PeerRequest, released};
-use types::{GroupId, NodeId};
-
-use super::{Inner, Replication, backup, disks, recovery};
-use crate::{
+use replication_core::{
     api::{AskError, BoxFuture, PeerAsk, RequestHandlers},
     peers::ask::{Dispatch, Question},
 };
+use types::{GroupId, NodeId};
+
+use super::{Inner, Replication, backup, disks, recovery};
 
 struct Dispatcher {
     inner: Weak<Inner>,
@@ -50,22 +50,22 @@ impl Replication {
 
     fn dispatch(&self, handlers: RequestHandlers, fallback: Dispatch) {
         let dispatcher = Dispatcher { inner: Arc::downgrade(&self.0), handlers, fallback };
-        self.0.asking.dispatch_with(Box::new(move |from, question| dispatcher.answer(from, question)));
+        self.0.host.asking.dispatch_with(Box::new(move |from, question| dispatcher.answer(from, question)));
     }
 }
 
 impl PeerAsk for Replication {
     fn nodes(&self) -> Vec<NodeId> {
-        self.0.members.nodes()
+        self.0.host.members.nodes()
     }
 
     fn request(&self, node: NodeId, request: PeerRequest, limit: Duration) -> BoxFuture<Result<Bytes, AskError>> {
-        let asking = Arc::clone(&self.0.asking);
+        let asking = Arc::clone(&self.0.host.asking);
         Box::pin(async move { asking.request(node, request, limit).await })
     }
 
     fn ask(&self, node: NodeId, question: Bytes, limit: Duration) -> BoxFuture<Result<Bytes, AskError>> {
-        let asking = Arc::clone(&self.0.asking);
+        let asking = Arc::clone(&self.0.host.asking);
         Box::pin(async move { asking.ask(node, Question::Released(question), limit).await })
     }
 }
@@ -92,8 +92,8 @@ impl Dispatcher {
             PeerRequest::CaughtUp(_) => Box::pin(ready(inner.caught_up_reply().encode_to_vec().into())),
             PeerRequest::Log(group) => Box::pin(ready(inner.log_reply(GroupId(group)).encode_to_vec().into())),
             PeerRequest::Backup(request) => Box::pin(backup::answer(inner, request)),
-            PeerRequest::Disk(request) => Box::pin(disks::answer(inner, request.kind?)),
-            PeerRequest::Recovery(request) => Box::pin(recovery::answer(inner, request)),
+            PeerRequest::Disk(request) => Box::pin(disks::answer(Arc::clone(&inner.disks), request.kind?)),
+            PeerRequest::Recovery(request) => Box::pin(recovery::answer(Arc::clone(&inner.recovery), request)),
             PeerRequest::Link(request) => self.handlers.links.as_ref()?.handle(request.kind?),
             PeerRequest::Management(request) => self.handlers.management.as_ref()?.handle(request.kind?),
         })

@@ -12,11 +12,11 @@ use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use queue::{
     Command, Decision, Finish, PreparedTransaction, Refusal, Reply, TransactionHeader, TransactionId, TransactionStep,
 };
+use replication_core::{
+    host::Host, injected_bugs, metrics, peers::liveness::Verdict, queues::chores::first_session_serial,
+};
 use tokio::time::Instant;
 use types::{Blob, GroupId, QueueId};
-
-use super::Inner;
-use crate::{injected_bugs, metrics, peers::liveness::Verdict, queues::chores::first_session_serial};
 
 const ROUND: Duration = Duration::from_secs(1);
 /// The time for which a transaction waits for a node that cannot be reached.
@@ -32,9 +32,14 @@ enum Job {
 
 type JobKey = (GroupId, TransactionId);
 
-impl Inner {
+/// The task that ends unfinished transactions.
+pub(super) struct Resolver {
+    pub(super) host: Arc<Host>,
+}
+
+impl Resolver {
     /// Runs until the future is dropped.
-    pub(super) async fn resolve_transactions(self: Arc<Self>) {
+    pub(super) async fn run(self) {
         let mut seen_at = BTreeMap::<JobKey, Instant>::new();
         let mut busy = BTreeSet::new();
         let mut running = FuturesUnordered::new();
@@ -44,7 +49,7 @@ impl Inner {
                     busy.remove(&key);
                     continue;
                 }
-                () = self.rounds.next(ROUND) => {}
+                () = self.host.rounds.next(ROUND) => {}
             }
             let jobs = self.unfinished_transactions();
             seen_at.retain(|key, _| jobs.contains_key(key));
@@ -60,7 +65,7 @@ impl Inner {
     }
 
     fn unfinished_transactions(&self) -> BTreeMap<JobKey, Job> {
-        let led: Vec<_> = self.shards.read().values().filter(|group| group.is_leader()).cloned().collect();
+        let led: Vec<_> = self.host.shards.read().values().filter(|group| group.is_leader()).cloned().collect();
         let mut jobs = BTreeMap::new();
         for group in led {
             let machine = group.machine.lock();
@@ -80,10 +85,10 @@ impl Inner {
             Job::Resolve(prepared) => &prepared.header,
         };
         let TransactionId { node, serial } = header.id;
-        let verdict = if node == self.identity.node {
-            Verdict::Here { boot: self.boot }
+        let verdict = if node == self.host.node {
+            Verdict::Here { boot: self.host.boot }
         } else {
-            self.liveness.verdict(node, NODE_GRACE)
+            self.host.liveness.verdict(node, NODE_GRACE)
         };
         let is_gone = match verdict {
             Verdict::Here { boot } => serial < first_session_serial(boot),
@@ -94,7 +99,7 @@ impl Inner {
     }
 
     fn has_recovered_since(&self, header: &TransactionHeader) -> bool {
-        self.meta.read().cluster().generation > header.generation
+        self.host.meta.read().cluster().generation > header.generation
     }
 
     /// What a group does not answer is found again in a later round.
@@ -105,7 +110,7 @@ impl Inner {
                 if let Some(is_commit) = self.has_committed(&header).await
                     && self.finish(group, id, is_commit, &queues).await
                 {
-                    let node = self.members.name(id.node);
+                    let node = self.host.members.name(id.node);
                     tracing::info!(group_id = %group, node, is_commit, messages, "ended a transaction that its node had left prepared");
                     metrics::transaction_resolved();
                 }
@@ -151,9 +156,9 @@ impl Inner {
 
     async fn ask_step(&self, group: GroupId, step: TransactionStep) -> Option<Reply> {
         // A chunk for a group without a majority would be kept, and each round would add one.
-        if !self.members.has_majority(group, |node| node == self.identity.node || self.liveness.is_up(node)) {
+        if !self.host.members.has_majority(group, |node| node == self.host.node || self.host.liveness.is_up(node)) {
             return None;
         }
-        self.router.ask(group, step.into(), Blob::default()).await
+        self.host.router.ask(group, step.into(), Blob::default()).await
     }
 }

@@ -11,19 +11,18 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use replication_core::{
+    blocking,
+    bodies::{BodyStore, Stored},
+    host::Host,
+    metrics,
+    queues::trim::LiveSlots,
+};
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, sleep_until},
 };
 use types::{GroupId, Timestamp};
-
-use super::Inner;
-use crate::{
-    blocking,
-    bodies::{BodyStore, Stored},
-    metrics,
-    queues::trim::LiveSlots,
-};
 
 /// About so much is read between two pauses. Unit: bytes.
 const STEP_BYTES: usize = 256 * 1024;
@@ -66,9 +65,10 @@ pub struct ScrubProgress {
     pub entries: u64,
 }
 
-/// The state of a node's scrubber.
-#[derive(Debug, Default)]
+/// A node's scrubber.
+#[derive(Debug)]
 pub(super) struct Scrubber {
+    host: Arc<Host>,
     state: Mutex<State>,
     requested: Notify,
 }
@@ -90,7 +90,7 @@ struct Order {
 
 /// One scrub.
 struct Pass<'a> {
-    inner: &'a Inner,
+    scrubber: &'a Scrubber,
     order: Order,
     /// The node's number of findings when it began.
     damaged_before: u64,
@@ -100,28 +100,31 @@ struct Pass<'a> {
 type Page = VecDeque<(u64, LiveSlots)>;
 
 impl Scrubber {
+    pub(super) fn new(host: Arc<Host>) -> Self {
+        Scrubber { host, state: Mutex::default(), requested: Notify::new() }
+    }
+
     pub(super) fn status(&self) -> ScrubStatus {
         self.state.lock().status.clone()
     }
-}
 
-impl Inner {
     /// Starts a scrub in place of the running one; zero stands for the configured rate.
-    pub(super) fn request_scrub(&self, bytes_per_second: u64) {
+    pub(super) fn request(&self, bytes_per_second: u64) {
         let bytes_per_second =
-            if bytes_per_second == 0 { self.config.scrub.bytes_per_second } else { bytes_per_second };
-        let mut state = self.scrubber.state.lock();
+            if bytes_per_second == 0 { self.host.config.scrub.bytes_per_second } else { bytes_per_second };
+        let mut state = self.state.lock();
         state.request = Some(Order { bytes_per_second, evicts: true, is_urgent: false });
-        state.status.running = Some(ScrubProgress { started_at: self.clock.now(), ..ScrubProgress::default() });
-        self.scrubber.requested.notify_one();
+        state.status.running = Some(ScrubProgress { started_at: self.host.clock.now(), ..ScrubProgress::default() });
+        self.requested.notify_one();
     }
 
     /// Runs scrubs until the future is dropped.
-    pub(super) async fn scrub(self: Arc<Self>) {
-        let usual = Order { bytes_per_second: self.config.scrub.bytes_per_second, evicts: false, is_urgent: false };
+    pub(super) async fn run(self: Arc<Self>) {
+        let usual =
+            Order { bytes_per_second: self.host.config.scrub.bytes_per_second, evicts: false, is_urgent: false };
         let (mut order, mut urgent_at) = (usual, Instant::now());
         loop {
-            order = self.scrubber.state.lock().request.take().unwrap_or(order);
+            order = self.state.lock().request.take().unwrap_or(order);
             if order.is_urgent {
                 urgent_at = Instant::now() + URGENT_INTERVAL;
             }
@@ -136,8 +139,8 @@ impl Inner {
                 self.next_order(usual, begin, urgent_at).await
             };
             let requested = async {
-                while self.scrubber.state.lock().request.is_none() {
-                    self.scrubber.requested.notified().await;
+                while self.state.lock().request.is_none() {
+                    self.requested.notified().await;
                 }
             };
             order = tokio::select! { biased; () = requested => usual, next = pass_and_pause => next };
@@ -145,7 +148,7 @@ impl Inner {
     }
 
     fn finish_scrub(&self, took: Duration) {
-        let (now, mut state) = (self.clock.now(), self.scrubber.state.lock());
+        let (now, mut state) = (self.host.clock.now(), self.state.lock());
         if state.request.is_some() {
             return;
         }
@@ -159,7 +162,7 @@ impl Inner {
 
     /// Waits until the next scrub is due. The last one began at `begin`, and a finding may start one from `urgent_at` on.
     async fn next_order(&self, usual: Order, begin: Instant, urgent_at: Instant) -> Order {
-        let (findings, interval) = (&self.health.findings, self.config.scrub.interval);
+        let (findings, interval) = (&self.host.health.findings, self.host.config.scrub.interval);
         let known = findings.damaged.load(Ordering::Relaxed);
         let regular_at = begin.checked_add(interval).filter(|_| !interval.is_zero());
         loop {
@@ -183,23 +186,23 @@ impl Inner {
 }
 
 impl<'a> Pass<'a> {
-    fn new(inner: &'a Inner, order: Order) -> Self {
-        let damaged_before = inner.health.findings.damaged.load(Ordering::Relaxed);
-        Pass { inner, order, damaged_before, next_step_at: Instant::now() }
+    fn new(scrubber: &'a Scrubber, order: Order) -> Self {
+        let damaged_before = scrubber.host.health.findings.damaged.load(Ordering::Relaxed);
+        Pass { scrubber, order, damaged_before, next_step_at: Instant::now() }
     }
 
     async fn run(mut self) -> Result<(), String> {
-        let inner = self.inner;
-        inner.health.findings.has_new_snapshot.store(false, Ordering::Relaxed);
+        let scrubber = self.scrubber;
+        scrubber.host.health.findings.has_new_snapshot.store(false, Ordering::Relaxed);
         let (mut groups, mut entries) = (Vec::new(), 0);
-        for shard in inner.shards.read().values() {
+        for shard in scrubber.host.shards.read().values() {
             let machine = shard.machine.lock();
             entries += machine.queues().live_entries();
             groups.push((Arc::clone(&shard.bodies), machine.queues().next_index()));
         }
-        let progress = ScrubProgress { started_at: inner.clock.now(), entries, ..ScrubProgress::default() };
-        inner.scrubber.state.lock().status.running = Some(progress);
-        let (store, evicts) = (Arc::clone(&inner.store), self.order.evicts);
+        let progress = ScrubProgress { started_at: scrubber.host.clock.now(), entries, ..ScrubProgress::default() };
+        scrubber.state.lock().status.running = Some(progress);
+        let (store, evicts) = (Arc::clone(&scrubber.host.store), self.order.evicts);
         let prepare = move || {
             if evicts {
                 store.evict_caches();
@@ -223,7 +226,7 @@ impl<'a> Pass<'a> {
     async fn records(&mut self) -> Result<(), String> {
         let mut position = Some(Bytes::new());
         while let Some(from) = position {
-            let store = Arc::clone(&self.inner.store);
+            let store = Arc::clone(&self.scrubber.host.store);
             let step =
                 self.blocking(move || store.verify(&from, STEP_BYTES)).await?.map_err(|error| error.with_cause())?;
             self.pause(step.bytes, step.bytes, 0).await;
@@ -253,7 +256,7 @@ impl<'a> Pass<'a> {
 
     /// Returns the next live entries of a replica with their live slots; none if the replica was removed.
     async fn page(&self, group: GroupId, from: u64, end: u64) -> Result<Page, String> {
-        let Some(shard) = self.inner.shards.read().get(&group).cloned() else { return Ok(Page::new()) };
+        let Some(shard) = self.scrubber.host.shards.read().get(&group).cloned() else { return Ok(Page::new()) };
         let queues = shard.machine.lock().queues().clone();
         let find = move || {
             let counts = queues.reference_counts();
@@ -271,15 +274,15 @@ impl<'a> Pass<'a> {
     /// Notes a step, and waits until the rate allows the next.
     async fn pause(&mut self, cost: usize, bytes: usize, entries: usize) {
         let [cost, bytes, entries] = [cost, bytes, entries].map(|count| u64::try_from(count).unwrap_or(u64::MAX));
-        if let Some(progress) = &mut self.inner.scrubber.state.lock().status.running {
+        if let Some(progress) = &mut self.scrubber.state.lock().status.running {
             progress.bytes += bytes;
             progress.entries_checked += entries;
             metrics::scrubbed(bytes, progress.entries_checked, progress.entries);
         }
-        let has_finding = self.inner.health.findings.damaged.load(Ordering::Relaxed) > self.damaged_before;
+        let has_finding = self.scrubber.host.health.findings.damaged.load(Ordering::Relaxed) > self.damaged_before;
         let mut rate = self.order.bytes_per_second.max(1);
         if self.order.is_urgent || has_finding {
-            rate = rate.max(self.inner.config.scrub.bytes_per_second.saturating_mul(URGENT_FACTOR));
+            rate = rate.max(self.scrubber.host.config.scrub.bytes_per_second.saturating_mul(URGENT_FACTOR));
         }
         // A step that was slow earns no right to hurry afterwards.
         let time = Duration::from_micros(cost.saturating_mul(1_000_000) / rate);
@@ -288,7 +291,7 @@ impl<'a> Pass<'a> {
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
-        blocking::read(self.inner.store.is_in_memory(), work).await.map_err(|error| error.to_string())
+        blocking::read(self.scrubber.host.store.is_in_memory(), work).await.map_err(|error| error.to_string())
     }
 }
 

@@ -1,10 +1,11 @@
 //! Takes the leadership from a node whose disk hangs. Heartbeats do not need the disk, so without this nobody else
 //! would notice.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::time::Duration;
+
+use replication_core::{machine::Machine, raft::group::Group};
 
 use super::{Inner, Replication};
-use crate::{machine::Machine, raft::group::Group};
 
 /// How long a handover of all groups may take. While the disk hangs, the next call tries again.
 const HAND_OVER: Duration = Duration::from_secs(1);
@@ -19,7 +20,7 @@ impl Replication {
     /// Returns how long this node's disk may go without completing a sync before it counts as hanging. That is longer while a
     /// majority of the nodes has slow disks, since no other node would lead better.
     pub fn disk_stall_timeout(&self) -> Duration {
-        STALL + self.0.sync_of_cluster() * SYNCS_IN_A_ROW
+        STALL + self.0.host.sync_of_cluster() * SYNCS_IN_A_ROW
     }
 
     /// Notes whether this node's disk hangs. To be called again and again while it does.
@@ -29,10 +30,10 @@ impl Replication {
     /// nor accepts the leadership of a group.
     pub async fn set_disk_stalled(&self, stalled: bool) {
         let inner = &self.0;
-        let news = inner.health.is_stalled() != stalled;
-        inner.health.set_stalled(stalled);
+        let news = inner.host.health.is_stalled() != stalled;
+        inner.host.health.set_stalled(stalled);
         if news {
-            inner.health.tell(&inner.peers);
+            inner.host.health.tell(&inner.host.peers);
         }
         inner.be_silent(stalled);
         if stalled {
@@ -45,26 +46,18 @@ impl Replication {
         fn counts<M: Machine>(group: &Group<M>) -> bool {
             group.raft.is_leader() && group.voters().len() > 1
         }
-        let meta = self.0.meta_group.get().is_some_and(|meta| counts(meta));
-        usize::from(meta) + self.0.shards.read().values().filter(|group| counts(group)).count()
+        let meta = self.0.host.meta_group.get().is_some_and(|meta| counts(meta));
+        usize::from(meta) + self.0.host.shards.read().values().filter(|group| counts(group)).count()
     }
 }
 
 impl Inner {
     fn be_silent(&self, silent: bool) {
-        if let Some(meta) = self.meta_group.get() {
+        if let Some(meta) = self.host.meta_group.get() {
             meta.be_silent(silent);
         }
-        for group in self.shards.read().values() {
+        for group in self.host.shards.read().values() {
             group.be_silent(silent);
         }
-    }
-}
-
-impl<M: Machine> Group<M> {
-    /// Stops or resumes heartbeats and elections. A replica that is the group's only voter goes on, since no other can
-    /// replace it.
-    pub(crate) fn be_silent(&self, silent: bool) {
-        self.is_silent.store(silent && self.voters().len() != 1, Ordering::Relaxed);
     }
 }

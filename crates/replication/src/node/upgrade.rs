@@ -5,10 +5,10 @@
 
 use capabilities::{Capability, DataFormat, Level};
 use metadata::{ClusterCommand, Command};
+use replication_core::{config::Hold, peers::announcement::Announcement};
 use types::NodeId;
 
 use super::{ClusterError, Replication};
-use crate::{config::Hold, peers::announcement::Announcement};
 
 /// The upgrade of a cluster, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,23 +97,26 @@ impl Replication {
         let version = |node: NodeId| {
             let is_own = node == inner.identity.node;
             // In this order, since a link comes up together with the announcement of its incarnation.
-            let is_up = is_own || inner.liveness.is_up(node);
-            let announced =
-                if is_own { Some(Announcement::own(inner.peers.local().hold)) } else { inner.liveness.announced(node) };
+            let is_up = is_own || inner.host.liveness.is_up(node);
+            let announced = if is_own {
+                Some(Announcement::own(inner.host.peers.local().hold))
+            } else {
+                inner.host.liveness.announced(node)
+            };
             let level = announced.as_ref().map(|announced| announced.level);
             let Announcement { release, hold, .. } = announced.unwrap_or_default();
             let release = (!release.is_empty()).then(|| release.to_string_lossy());
-            MemberVersion { node, name: inner.members.name(node), is_up, level, release, hold }
+            MemberVersion { node, name: inner.host.members.name(node), is_up, level, release, hold }
         };
-        let members = inner.members.nodes().into_iter().map(version).collect();
-        let metadata = inner.meta.read();
+        let members = inner.host.members.nodes().into_iter().map(version).collect();
+        let metadata = inner.host.meta.read();
         UpgradeStatus { format: metadata.data_format(), has_stored_hold: metadata.is_upgrade_held(), members }
     }
 
     /// Switches the cluster to the newest data format that all members read, unless the upgrade is held. Returns whether
     /// this node has nothing more to do while it runs.
     pub async fn advance_upgrade(&self) -> bool {
-        if self.0.peers.local().hold != Hold::None {
+        if self.0.host.peers.local().hold != Hold::None {
             return true;
         }
         let status = self.upgrade_status();
@@ -122,7 +125,7 @@ impl Replication {
         {
             self.adopt(format).await;
         }
-        self.0.meta.read().data_format() == DataFormat::LATEST
+        self.0.host.meta.read().data_format() == DataFormat::LATEST
     }
 
     /// Keeps the cluster at its data format until [`Replication::finish_upgrade`], whatever the settings of its members say.
@@ -130,8 +133,8 @@ impl Replication {
     /// # Errors
     /// When the cluster's format cannot store a hold, or no majority answers.
     pub async fn hold_upgrade(&self) -> Result<(), ClusterError> {
-        if !self.0.meta.read().has(Capability::StoredHold) {
-            let format = self.0.meta.read().data_format();
+        if !self.0.host.meta.read().has(Capability::StoredHold) {
+            let format = self.0.host.meta.read().data_format();
             return Err(ClusterError::Refused(format!(
                 "data format {format} cannot store a hold: start an upgraded node with QUORATE_CLUSTER_HOLD_UPGRADE=true instead"
             )));

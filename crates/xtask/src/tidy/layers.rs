@@ -7,8 +7,9 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 55] = [
+const LAYERS: [(&str, u8); 57] = [
     ("types", 0),
+    ("allocator", 0),
     ("capabilities", 0),
     ("patterns", 0),
     ("page", 0),
@@ -36,24 +37,25 @@ const LAYERS: [(&str, u8); 55] = [
     ("stream-codec", 4),
     ("amqp10-codec", 4),
     ("filter", 4),
-    ("replication", 4),
+    ("replication-core", 4),
+    ("replication", 5),
     ("amqp10-connection", 5),
     ("amqp10-client", 5),
-    ("broker-core", 5),
-    ("protocol-amqp091", 6),
-    ("protocol-amqp10", 6),
-    ("protocol-stream", 6),
-    ("protocol-mqtt", 6),
-    ("protocol-stomp", 6),
-    ("protocol-zeromq", 6),
-    ("links", 6),
-    ("perf", 6),
-    ("ctl", 6),
-    ("management", 7),
-    ("amqp-server", 7),
-    ("kubernetes", 7),
-    ("broker", 8),
-    ("quorate", 9),
+    ("broker-core", 6),
+    ("protocol-amqp091", 7),
+    ("protocol-amqp10", 7),
+    ("protocol-stream", 7),
+    ("protocol-mqtt", 7),
+    ("protocol-stomp", 7),
+    ("protocol-zeromq", 7),
+    ("links", 7),
+    ("perf", 7),
+    ("ctl", 7),
+    ("management", 8),
+    ("amqp-server", 8),
+    ("kubernetes", 8),
+    ("broker", 9),
+    ("quorate", 10),
     ("test-support", DEVELOPMENT),
     ("test-streams", DEVELOPMENT),
     ("xtask", DEVELOPMENT),
@@ -71,9 +73,9 @@ const DEVELOPMENT: u8 = 100;
 /// Foreign crates that only some crates of the workspace may depend on.
 const USERS: [(&str, &[&str]); 4] = [
     ("rocksdb", &["storage"]),
-    ("openraft", &["replication"]),
+    ("openraft", &["replication-core", "replication"]),
     ("axum", &["management"]),
-    ("tonic", &["proto", "replication", "sim"]),
+    ("tonic", &["proto", "replication-core", "sim"]),
 ];
 
 /// The crates of each wire protocol. Those of one may not depend on those of another.

@@ -6,7 +6,7 @@
 use super::source::Source;
 
 /// Crates whose modules have an order, which is that of the data's way.
-const MODULES: [(&str, &[&str]); 3] = [
+const MODULES: [(&str, &[&str]); 4] = [
     (
         "crates/management/src/",
         &[
@@ -32,7 +32,8 @@ const MODULES: [(&str, &[&str]); 3] = [
             "server",
         ],
     ),
-    ("crates/replication/src/", &["peers", "raft", "meta", "queues", "cluster", "node"]),
+    ("crates/replication-core/src/", &["peers", "raft", "meta", "queues", "host"]),
+    ("crates/replication/src/", &["cluster", "node"]),
     (
         "crates/broker-core/src/",
         &[
@@ -108,7 +109,7 @@ mod tests {
     use super::*;
 
     fn findings(file: &str, text: &str) -> usize {
-        check(&Source { path: format!("crates/replication/src/{file}"), text: text.to_owned() }).len()
+        check(&Source { path: format!("crates/replication-core/src/{file}"), text: text.to_owned() }).len()
     }
 
     #[test]
@@ -125,7 +126,7 @@ mod tests {
             findings("peers/wire.rs", "use crate::{api::Answer, queues::{client::Route, shard}, raft::group};"),
             2
         );
-        assert_eq!(findings("meta/members.rs", "fn f() { crate::node::f() }"), 1);
+        assert_eq!(findings("meta/members.rs", "fn f() { crate::host::f() }"), 1);
         assert_eq!(findings("clock.rs", "use crate::peers::wire;"), 1, "a single file uses no folder");
     }
 

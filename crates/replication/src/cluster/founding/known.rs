@@ -4,10 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use proto::generated::peer::FoundReply;
+use replication_core::{config::Founder, peers::found_at};
 use storage::LogStore;
 
 use super::{Founding, FoundingError, Identity};
-use crate::{config::Founder, peers::found_at};
 
 /// Key of the cluster's name in the data directory.
 pub(crate) const NAME: &str = "cluster_name";

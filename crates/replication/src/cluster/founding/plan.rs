@@ -4,12 +4,11 @@
 //! the addresses are written. So each node reports which cluster it would found with the nodes that it reaches, and
 //! founds it when all others would found the same.
 
-use std::{collections::BTreeMap, thread};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use proto::generated::peer::{FoundReply, FoundingPlan, Member};
-
-use crate::config::{Config, Founder};
+use replication_core::config::{Config, Founder, shards_for_cores};
 
 /// A founder that has answered, and that means the same founders.
 #[derive(Clone, Debug)]
@@ -18,17 +17,6 @@ pub(super) struct Answered {
     /// The cluster that it would found. `None` for a founder of a version that does not report it; its configuration is
     /// exactly the same.
     pub(super) plan: Option<FoundingPlan>,
-}
-
-/// Returns how many shard groups this machine adds to a new cluster: one for each core, but at least 2 and at most 8.
-fn shards_for_cores() -> u32 {
-    let cores = thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8);
-    u32::try_from(cores).unwrap_or(2)
-}
-
-/// Returns the number of groups for each node to which a cluster grows; zero if their number is configured.
-pub(crate) fn groups_per_node(config: &Config) -> usize {
-    if config.shards == 0 { usize::try_from(shards_for_cores()).unwrap_or(0) } else { 0 }
 }
 
 /// Returns the plan that follows from this node's configuration.

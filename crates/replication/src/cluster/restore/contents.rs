@@ -5,10 +5,10 @@ use std::{collections::BTreeSet, io::Read};
 use archive::{Item, Manifest, Reader};
 use capabilities::Level;
 use queue::{At, Chunk, Outcome};
+use replication_core::queues::settings::restart_commands;
 use types::{Blob, GroupId, Timestamp};
 
 use super::Error;
-use crate::queues::settings::restart_commands;
 
 /// An archive whose shard groups are yet to be read.
 #[derive(Debug)]

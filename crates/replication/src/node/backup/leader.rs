@@ -11,6 +11,15 @@ use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use prost::Message as _;
 use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
+use replication_core::{
+    api::AlarmKind,
+    blocking,
+    bodies::Body,
+    machine::Machine,
+    meta::machine::MetaMachine,
+    queues::shard::ShardMachine,
+    raft::{batcher::Pause, group::Group},
+};
 use telemetry::TaskKind;
 use tokio::{
     sync::{mpsc, oneshot},
@@ -19,16 +28,7 @@ use tokio::{
 use types::GroupId;
 
 use super::pages::{Pages, Unreadable};
-use crate::{
-    api::AlarmKind,
-    blocking,
-    bodies::Body,
-    machine::Machine,
-    meta::machine::MetaMachine,
-    node::Inner,
-    queues::shard::ShardMachine,
-    raft::{batcher::Pause, group::Group},
-};
+use crate::node::Inner;
 
 const BACKUPS_MAX: usize = 4;
 /// The time without a request after which a backup is given up.
@@ -70,7 +70,7 @@ async fn pass_on(inner: Arc<Inner>, request: BackupRequest) -> Reply {
     {
         let mut tasks = inner.backups.0.lock();
         tasks.retain(|_, task| !task.is_closed());
-        if inner.alarms.standing().contains(&(inner.identity.node, AlarmKind::Disk)) {
+        if inner.host.alarms.standing().contains(&(inner.identity.node, AlarmKind::Disk)) {
             tasks.clear();
             return Err("it has a disk alarm, and could free no space during a backup".to_owned());
         }
@@ -124,7 +124,7 @@ impl Task {
 
     /// Returns the bodies of an entry once they are repaired, if none of its messages was consumed since the cut.
     async fn repaired(&self, Unreadable { group, index, references }: Unreadable) -> Result<Bytes, String> {
-        let shard = self.inner.shards.read().get(&group).cloned().ok_or(NOT_LEADER)?;
+        let shard = self.inner.host.shards.read().get(&group).cloned().ok_or(NOT_LEADER)?;
         let body = shard.bodies.read_repaired(index, REPAIR_TIMEOUT).await;
         let is_unchanged = Some(shard.machine.lock().queues().reference_count(index)) == references;
         let lacks = format!("its store lacks the messages of entry {index} of group {group}");
@@ -141,7 +141,7 @@ impl Task {
         let (begin, inner, id) = (Instant::now(), Arc::clone(&self.inner), self.id);
         let paused = timeout_at(begin + Duration::from_millis(request.pause_ms_max), self.pause(&request.groups));
         let (mut meta, mut shards) = paused.await.map_err(|_| "its groups did not finish their writes in time")??;
-        let view = inner.store.view_blobs().ok_or("its store cannot be backed up")?;
+        let view = inner.host.store.view_blobs().ok_or("its store cannot be backed up")?;
         let (mut groups, mut blobs) = (VecDeque::new(), 0);
         let mut deciding_groups = BTreeSet::new();
         for shard in &mut shards {
@@ -155,8 +155,8 @@ impl Task {
         let mut empty_groups = Vec::new();
         // Large metadata takes a while to encode. Only declarations wait for that.
         if let Some(meta) = &mut meta {
-            empty_groups.extend((1..=inner.shard_count()).filter(|group| inner.is_empty(GroupId(*group))));
-            let segments = self.blocking(move || proto::metadata::encode_snapshot(&inner.meta.read())).await?;
+            empty_groups.extend((1..=inner.host.shard_count()).filter(|group| inner.is_empty(GroupId(*group))));
+            let segments = self.blocking(move || proto::metadata::encode_snapshot(&inner.host.meta.read())).await?;
             meta.resume(|_| ())?;
             groups.push_front(Pages::of_segments(id, GroupId::META, segments, view));
         }
@@ -170,7 +170,7 @@ impl Task {
             pause_us,
             empty_groups,
             deciding_groups: deciding_groups.into_iter().collect(),
-            shards: self.inner.shard_count(),
+            shards: self.inner.host.shard_count(),
             ..BackupReply::default()
         }));
         Ok(groups)
@@ -184,8 +184,8 @@ impl Task {
         let (mut meta, mut shards) = (None, Vec::new());
         for group in groups.iter().copied().map(GroupId) {
             match group {
-                GroupId::META => meta = Some(Paused::new(self.inner.meta_group.get())?),
-                group => shards.push(Paused::new(self.inner.shards.read().get(&group))?),
+                GroupId::META => meta = Some(Paused::new(self.inner.host.meta_group.get())?),
+                group => shards.push(Paused::new(self.inner.host.shards.read().get(&group))?),
             }
         }
         if let Some(meta) = &mut meta {
@@ -196,7 +196,7 @@ impl Task {
         }
         // The followers alone may have committed an entry that this node has yet to write.
         let (sender, written) = oneshot::channel();
-        self.inner.store.barrier(Box::new(move |result| drop(sender.send(result))));
+        self.inner.host.store.barrier(Box::new(move |result| drop(sender.send(result))));
         written.await.unwrap_or(Err(storage::Error::Closed)).map_err(|error| error.to_string())?;
         self.reply(Ok(BackupReply::default()));
         self.expect(Step::Cut).await.map(|()| (meta, shards))
@@ -220,7 +220,7 @@ impl Task {
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
-        blocking::read(self.inner.store.is_in_memory(), work).await.map_err(|error| error.to_string())
+        blocking::read(self.inner.host.store.is_in_memory(), work).await.map_err(|error| error.to_string())
     }
 }
 

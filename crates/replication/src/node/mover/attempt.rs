@@ -3,11 +3,11 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use metadata::{Attempt, MoveCommand, Phase};
 use queue::{Export, Move};
+use replication_core::{injected_bugs, metrics};
 use tokio::time::Instant;
 use types::{Blob, QueueId};
 
-use super::{Inner, Outcome, Shard, copy::Copier};
-use crate::{injected_bugs, metrics};
+use super::{Mover, Outcome, Shard, copy::Copier};
 
 /// The queue pauses after a round of copying that had less than this. Unit: bytes.
 const LAST_ROUND_BYTES: usize = 2 * 1024 * 1024;
@@ -17,10 +17,10 @@ const ROUNDS_MAX: usize = 24;
 const SEGMENTS_IN_FLIGHT: usize = 16;
 pub(super) const CANCELLED: &str = "the attempt was cancelled";
 
-impl Inner {
+impl Mover {
     /// Begins an attempt and takes it to its end. Returns whether it was aborted.
     pub(super) async fn attempt(&self, source: &Shard, queue: QueueId) -> Outcome<bool> {
-        let number = self.meta.read().moves().last_attempt + 1;
+        let number = self.host.meta.read().moves().last_attempt + 1;
         let is_own = self.decide(MoveCommand::Begin { attempt: number, queue }).await?;
         let Some(attempt) = self.known_attempt(number).filter(|_| is_own) else { return Ok(false) };
         let Attempt { from, to, .. } = attempt;
@@ -53,7 +53,7 @@ impl Inner {
             Some(Attempt { from, phase: Phase::Aborted, .. }) => from,
             Some(_) | None => return Ok(()),
         };
-        let has_paused = self.meta.read().moves().has_paused(number);
+        let has_paused = self.host.meta.read().moves().has_paused(number);
         if has_paused {
             self.step(group, Move::End { attempt: number, keep: true }, Blob::default()).await?;
         }
@@ -78,7 +78,7 @@ impl Inner {
         let mut frozen = stale.or(frozen).ok_or("the leader of its group has changed")?;
         copier.copy_new(&frozen).await?;
         {
-            let meta = self.meta.read();
+            let meta = self.host.meta.read();
             frozen.retain_sources(|source| source >= meta.next_queue_id() || meta.queue_by_id(source).is_some());
         }
         let segments = copier.encode(frozen).await?.into_iter().map(|segment| Move::State { attempt, segment });
@@ -90,11 +90,11 @@ impl Inner {
     }
 
     fn known_attempt(&self, number: u64) -> Option<Attempt> {
-        self.meta.read().moves().attempts.get(&number).copied()
+        self.host.meta.read().moves().attempts.get(&number).copied()
     }
 
     fn name_of_queue(&self, queue: QueueId) -> String {
-        self.meta.read().queue_by_id(queue).map(|queue| queue.name.to_string_lossy()).unwrap_or_default()
+        self.host.meta.read().queue_by_id(queue).map(|queue| queue.name.to_string_lossy()).unwrap_or_default()
     }
 }
 

@@ -4,10 +4,10 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use queue::{Export, Move, Reference, Reply};
+use replication_core::{blocking, bodies::Body, host::Host, metrics};
 use types::{Blob, BlobBuilder, GroupId, MessageRef};
 
-use super::{Inner, Outcome, Shard, attempt::CANCELLED};
-use crate::{blocking, bodies::Body, metrics};
+use super::{Mover, Outcome, Shard, attempt::CANCELLED};
 
 /// A batch takes no further entry once it has this size. Unit: bytes.
 const BATCH_BYTES: usize = 1024 * 1024;
@@ -21,7 +21,7 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The copying of one attempt.
 pub(super) struct Copier<'a> {
-    inner: &'a Inner,
+    mover: &'a Mover,
     pub(super) source: &'a Shard,
     pub(super) attempt: u64,
     pub(super) to: GroupId,
@@ -49,8 +49,8 @@ struct Batch {
 }
 
 impl<'a> Copier<'a> {
-    pub(super) fn new(inner: &'a Inner, source: &'a Shard, attempt: u64, to: GroupId) -> Self {
-        Copier { inner, source, attempt, to, bytes: 0, next_index: 0, copies: Vec::new() }
+    pub(super) fn new(mover: &'a Mover, source: &'a Shard, attempt: u64, to: GroupId) -> Self {
+        Copier { mover, source, attempt, to, bytes: 0, next_index: 0, copies: Vec::new() }
     }
 
     /// Copies the records that earlier exports did not have. Returns their size. Unit: bytes.
@@ -68,7 +68,7 @@ impl<'a> Copier<'a> {
                 metrics::move_copied(batch.records.record_bytes());
                 if !batch.runs.is_empty() {
                     let stage = Move::Stage { attempt: self.attempt, bytes: batch.body_bytes };
-                    in_flight.push_back((self.inner.step(self.to, stage, batch.records.finish()), batch.runs));
+                    in_flight.push_back((self.mover.step(self.to, stage, batch.records.finish()), batch.runs));
                 }
             }
             let Some((reply, runs)) = in_flight.pop_front() else { return Ok(self.bytes - before) };
@@ -94,10 +94,10 @@ impl<'a> Copier<'a> {
 
     /// Checks that the copies fit on each disk of the destination. A disk alarm would block the publishers of all nodes.
     fn check_room(&self, runs: &VecDeque<Reference>) -> Outcome {
-        let Inner { members, health, identity, .. } = self.inner;
+        let Host { members, health, .. } = &*self.mover.host;
         let needed: u64 = runs.iter().map(|run| run.bytes + u64::from(run.count) * RECORD_BYTES).sum();
         for node in members.placement(self.to).unwrap_or_default().holders {
-            if let Some(room) = health.disk_room_of(identity.node, node).filter(|room| *room < needed) {
+            if let Some(room) = health.disk_room_of(self.mover.host.node, node).filter(|room| *room < needed) {
                 return Err(format!(
                     "the copy needs {} MiB, but node {} has room for {}: consume messages, or enlarge its disk",
                     needed.div_ceil(1 << 20),
@@ -111,10 +111,12 @@ impl<'a> Copier<'a> {
 
     /// Reads the next batch, and returns it with the runs that are left.
     async fn read(&self, mut left: VecDeque<Reference>) -> Outcome<(Batch, VecDeque<Reference>)> {
-        self.inner.meta.read().moves().may_commit(self.attempt).then_some(()).ok_or(CANCELLED)?;
-        let holders = self.inner.members.placement(self.to).unwrap_or_default().holders;
-        if let Some((node, kind)) = self.inner.alarms.standing().into_iter().find(|(node, _)| holders.contains(node)) {
-            return Err(format!("node {} has a {} alarm", self.inner.members.name(node), kind.as_str()));
+        self.mover.host.meta.read().moves().may_commit(self.attempt).then_some(()).ok_or(CANCELLED)?;
+        let holders = self.mover.host.members.placement(self.to).unwrap_or_default().holders;
+        if let Some((node, kind)) =
+            self.mover.host.alarms.standing().into_iter().find(|(node, _)| holders.contains(node))
+        {
+            return Err(format!("node {} has a {} alarm", self.mover.host.members.name(node), kind.as_str()));
         }
         let source = Arc::clone(self.source);
         let read = move || {
@@ -142,7 +144,7 @@ impl<'a> Copier<'a> {
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Outcome<T> {
-        blocking::read(self.inner.store.is_in_memory(), work).await.map_err(|error| error.to_string())
+        blocking::read(self.mover.host.store.is_in_memory(), work).await.map_err(|error| error.to_string())
     }
 }
 

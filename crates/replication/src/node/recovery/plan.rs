@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use metadata::{GroupRestart, Replicas};
 use types::{GroupId, NodeId, Timestamp};
 
-use crate::{cluster::survey::Survey, node::Inner};
+use super::Recoverer;
+use crate::cluster::survey::Survey;
 
 /// The effects of a forced recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,31 +42,32 @@ pub struct GroupRecovery {
     pub entries_without_bodies: u64,
 }
 
-impl Inner {
+impl Recoverer {
     pub(super) fn describe(&self, lost: &BTreeSet<NodeId>, survey: &Survey) -> RecoveryPlan {
-        let mut restarts = survey.restarts(self.meta.read().zones());
+        let mut restarts = survey.restarts(self.host.meta.read().zones());
         let mut shut_out = survey.replies.values().flat_map(|reply| &reply.shut_out);
         let is_interrupted = shut_out.any(|node| !survey.cluster.lost.contains(&NodeId(*node)));
         // `forget` replaces these, and nothing is lost by that.
-        let is_spare = |group| survey.cluster.size_of(group) == Replicas::ONE && self.meta.read().is_retired(group);
+        let is_spare =
+            |group| survey.cluster.size_of(group) == Replicas::ONE && self.host.meta.read().is_retired(group);
         restarts.retain(|restart| !is_spare(restart.group));
         let lost_metadata = restarts.first().filter(|restart| restart.group == GroupId::META);
         let latest = lost_metadata.and_then(|_| survey.replicas(GroupId::META).first()?.1.last);
         RecoveryPlan {
-            lost: lost.iter().map(|node| self.members.name(*node)).collect(),
+            lost: lost.iter().map(|node| self.host.members.name(*node)).collect(),
             groups: restarts.iter().map(|restart| self.describe_group(restart, survey)).collect(),
             is_needed: is_interrupted || !restarts.is_empty(),
             is_interrupted,
-            metadata_behind: latest.map_or(0, |last| last.index).saturating_sub(self.meta_applied().unwrap_or(0)),
+            metadata_behind: latest.map_or(0, |last| last.index).saturating_sub(self.host.meta_applied().unwrap_or(0)),
         }
     }
 
     fn describe_group(&self, restart: &GroupRestart, survey: &Survey) -> GroupRecovery {
         let best = survey.replicas(restart.group).first().map(|(_, best)| (*best).clone()).unwrap_or_default();
-        let heard = self.peers.history().highest_committed(restart.group).map_or(0, |id| id.index);
+        let heard = self.host.peers.history().highest_committed(restart.group).map_or(0, |id| id.index);
         GroupRecovery {
             group: restart.group,
-            survivor: (!restart.is_empty).then(|| self.members.name(restart.node)),
+            survivor: (!restart.is_empty).then(|| self.host.members.name(restart.node)),
             messages: best.messages,
             entries_unapplied: best.last.map_or(0, |last| last.index).saturating_sub(best.applied),
             time: (best.time > 0).then_some(Timestamp(best.time)),

@@ -12,53 +12,57 @@ use metadata::{ClusterCommand, Command};
 use prost::Message as _;
 use proto::generated::peer::{RecoveryReply, RecoveryRequest, SurvivingReplica};
 use proto::requests::PeerRequest;
-use types::NodeId;
-
-use crate::{
+use replication_core::{
     blocking,
-    cluster::{
-        founding::FoundingError,
-        recover::{ORDER, SHUT_OUT, read_nodes, write_nodes},
-    },
-    node::{ClusterError, Inner},
     queues::{
         chores::{COMMANDS_MAX, system_chunk},
         settings::restart_commands,
     },
 };
+use types::NodeId;
+
+use crate::{
+    cluster::{
+        founding::FoundingError,
+        recover::{ORDER, SHUT_OUT, read_nodes, write_nodes},
+    },
+    node::{ClusterError, recovery::Recoverer},
+};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Answers the node that directs a recovery.
-pub(in crate::node) async fn answer(inner: Arc<Inner>, request: RecoveryRequest) -> Bytes {
-    let reply =
-        inner.serve_recovery(request).await.unwrap_or_else(|error| RecoveryReply { error, ..RecoveryReply::default() });
+pub(in crate::node) async fn answer(recovery: Arc<Recoverer>, request: RecoveryRequest) -> Bytes {
+    let reply = recovery
+        .serve_recovery(request)
+        .await
+        .unwrap_or_else(|error| RecoveryReply { error, ..RecoveryReply::default() });
     RecoveryReply { is_known: true, ..reply }.encode_to_vec().into()
 }
 
-impl Inner {
+impl Recoverer {
     /// Reads what recoveries have stored, before any link opens. Returns the survivors of an order that is not carried out.
-    pub(in crate::node) fn restore_recovery(&self) -> Result<Option<BTreeSet<NodeId>>, FoundingError> {
-        for node in self.members.shut_out(read_nodes(&*self.store, SHUT_OUT)?) {
-            self.peers.hang_up(node);
+    pub(in crate::node) fn restore(&self) -> Result<Option<BTreeSet<NodeId>>, FoundingError> {
+        for node in self.host.members.shut_out(read_nodes(&*self.host.store, SHUT_OUT)?) {
+            self.host.peers.hang_up(node);
         }
-        let order = Some(read_nodes(&*self.store, ORDER)?).filter(|survivors| !survivors.is_empty());
-        self.recovery.is_ordered.store(order.is_some(), Ordering::Relaxed);
+        let order = Some(read_nodes(&*self.host.store, ORDER)?).filter(|survivors| !survivors.is_empty());
+        self.is_ordered.store(order.is_some(), Ordering::Relaxed);
         Ok(order)
     }
 
     /// Restarts the groups for which the metadata has chosen this node's replica. The next call repeats what has failed.
     pub(in crate::node) async fn restart_groups(&self) {
-        let replicas: Vec<_> = self.shards.read().values().cloned().collect();
+        let replicas: Vec<_> = self.host.shards.read().values().cloned().collect();
         for replica in replicas {
             let own =
-                self.members.placement(replica.id).filter(|placement| placement.voters.contains(&self.identity.node));
+                self.host.members.placement(replica.id).filter(|placement| placement.voters.contains(&self.host.node));
             let Some(restart) = own.and_then(|placement| placement.pending_restart()) else { continue };
-            if replica.has_reached(restart.term) || !self.health.knows_time() {
+            if replica.has_reached(restart.term) || !self.host.health.knows_time() {
                 continue;
             }
-            let now = self.health.time();
-            let commands = restart_commands(&self.meta.read(), replica.id, restart.generation, now);
+            let now = self.host.health.time();
+            let commands = restart_commands(&self.host.meta.read(), replica.id, restart.generation, now);
             let chunks: Vec<Bytes> =
                 commands.chunks(COMMANDS_MAX).map(|some| system_chunk(some.to_vec()).chunk).collect();
             if let Err(error) = replica.restart_alone(restart.term, &chunks).await {
@@ -72,27 +76,28 @@ impl Inner {
         node: NodeId,
         request: RecoveryRequest,
     ) -> Result<RecoveryReply, ClusterError> {
-        let reply = if node == self.identity.node {
+        let reply = if node == self.host.node {
             self.serve_recovery(request).await
         } else {
             self.ask_peer(node, request).await
         };
-        let name = self.members.name(node);
+        let name = self.host.members.name(node);
         reply.map_err(|why| ClusterError::Refused(format!("node {name} cannot take part in the recovery: {why}")))
     }
 
     pub(super) async fn store_nodes(&self, key: &'static str, nodes: BTreeSet<NodeId>) -> Result<(), String> {
-        let store = Arc::clone(&self.store);
+        let store = Arc::clone(&self.host.store);
         let written = blocking::read(store.is_in_memory(), move || write_nodes(&*store, key, &nodes)).await;
         written.unwrap_or(Err(storage::Error::Closed)).map_err(|error| error.to_string())
     }
 
     async fn ask_peer(&self, node: NodeId, request: RecoveryRequest) -> Result<RecoveryReply, String> {
         const OLDER: &str = "it runs an older version; upgrade it first";
-        if self.liveness.is_up(node) && !self.liveness.understands(node, Capability::ForcedRecovery) {
+        if self.host.liveness.is_up(node) && !self.host.liveness.understands(node, Capability::ForcedRecovery) {
             return Err(OLDER.to_owned());
         }
         let answer = self
+            .host
             .asking
             .request(node, PeerRequest::Recovery(request), ANSWER_TIMEOUT)
             .await
@@ -102,21 +107,21 @@ impl Inner {
     }
 
     async fn serve_recovery(&self, request: RecoveryRequest) -> Result<RecoveryReply, String> {
-        let _turn = self.recovery.serving.lock().await;
+        let _turn = self.serving.lock().await;
         if !request.shut_out.is_empty() {
-            let all = self.members.shut_out(request.shut_out.into_iter().map(NodeId));
-            all.iter().for_each(|node| self.peers.hang_up(*node));
+            let all = self.host.members.shut_out(request.shut_out.into_iter().map(NodeId));
+            all.iter().for_each(|node| self.host.peers.hang_up(*node));
             self.store_nodes(SHUT_OUT, all).await?;
         }
         if request.metadata_term > 0 {
             self.restart_metadata(request.metadata_term).await?;
         }
         let (shut_out, others): (Vec<_>, Vec<_>) =
-            self.members.nodes().into_iter().partition(|node| self.members.is_refused(*node));
-        let heard = others.into_iter().filter(|node| self.silence_lacking(*node).is_some());
+            self.host.members.nodes().into_iter().partition(|node| self.host.members.is_refused(*node));
+        let heard = others.into_iter().filter(|node| self.host.silence_lacking(*node).is_some());
         Ok(RecoveryReply {
             replicas: self.surviving_replicas(),
-            peers_with_data: self.health.peers_with_data().iter().map(|node| node.0).collect(),
+            peers_with_data: self.host.health.peers_with_data().iter().map(|node| node.0).collect(),
             heard: heard.map(|node| node.0).collect(),
             shut_out: shut_out.into_iter().map(|node| node.0).collect(),
             ..RecoveryReply::default()
@@ -125,16 +130,16 @@ impl Inner {
 
     async fn restart_metadata(&self, term: u64) -> Result<(), String> {
         let changes =
-            self.members.record_command().into_iter().chain([ClusterCommand::MetadataRestarted(self.identity.node)]);
+            self.host.members.record_command().into_iter().chain([ClusterCommand::MetadataRestarted(self.host.node)]);
         let commands =
             [Command::adopt(Capability::ForcedRecovery.format())].into_iter().chain(changes.map(Command::Cluster));
-        let chunks: Vec<Bytes> = commands.map(|command| self.meta.unawaited(&command)).collect();
-        self.meta_group.get().ok_or("it is starting")?.restart_alone(term, &chunks).await
+        let chunks: Vec<Bytes> = commands.map(|command| self.host.meta.unawaited(&command)).collect();
+        self.host.meta_group.get().ok_or("it is starting")?.restart_alone(term, &chunks).await
     }
 
     fn surviving_replicas(&self) -> Vec<SurvivingReplica> {
-        let mut replicas = Vec::from_iter(self.meta_group.get().map(|group| group.as_survivor()));
-        let shards: Vec<_> = self.shards.read().values().cloned().collect();
+        let mut replicas = Vec::from_iter(self.host.meta_group.get().map(|group| group.as_survivor()));
+        let shards: Vec<_> = self.host.shards.read().values().cloned().collect();
         for shard in shards {
             let replica = shard.as_survivor();
             let machine = shard.machine.lock();

@@ -8,12 +8,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use replication_core::{api::AlarmKind, metrics, rounds};
 use storage::{RocksStore, Space};
 use telemetry::Shutdown;
 use tokio::task::JoinHandle;
 
 use super::{LimitBytes, Resources, caches};
-use crate::{api::AlarmKind, metrics, node::Replication, rounds};
+use crate::node::Replication;
 
 /// How often the disk is looked at: a fast disk fills half a gigabyte in a second.
 const ROUND: Duration = Duration::from_millis(100);
@@ -64,10 +65,10 @@ fn is_low(space: Space, limit: u64, since: Option<Instant>) -> bool {
 impl Replication {
     /// Gives the caches the budget that the memory limit leaves them. Unit: bytes.
     fn size_caches(&self, store: &RocksStore, limit: Option<u64>, resident: Option<u64>) {
-        let entries = &self.0.caches;
+        let entries = &self.0.host.caches;
         let budget = caches::budget(limit, resident, entries.used() + store.cache_bytes());
         store.limit_cache(caches::for_blocks(budget));
-        self.0.local_bodies.follow_limit(limit);
+        self.0.host.local_bodies.follow_limit(limit);
         entries.set_limit(budget.saturating_sub(store.cache_bytes()));
         metrics::caches(entries.used() + store.cache_bytes(), budget);
     }
@@ -86,7 +87,7 @@ impl Replication {
             let before = alarms;
             if expired_at.elapsed() >= CACHE_PERIOD {
                 expired_at = Instant::now();
-                self.0.caches.expire();
+                self.0.host.caches.expire();
             }
             if resources.limits() != limit {
                 limit = resources.limits();
@@ -104,7 +105,7 @@ impl Replication {
             {
                 last_space = space;
                 *resources.disk_free.lock() = Some(space.free);
-                *self.0.health.disk_room.lock() =
+                *self.0.host.health.disk_room.lock() =
                     Some(space.free.saturating_sub(space.needed).saturating_sub(limit.disk_free));
                 alarms.disk = is_low(space, limit.disk_free, low_since);
             }
@@ -132,7 +133,7 @@ impl Replication {
                 );
             }
             tokio::select! {
-                () = self.0.rounds.next(if is_tight { ROUND } else { rounds::SHORT }) => {}
+                () = self.0.host.rounds.next(if is_tight { ROUND } else { rounds::SHORT }) => {}
                 () = shutdown.triggered() => return,
             }
         }

@@ -1,0 +1,64 @@
+//! What a node tells its peers about its version each time that it connects (ADR 0012).
+
+use capabilities::Level;
+use proto::generated::peer::{Hello, UpgradeHold};
+use types::ShortStr;
+
+use crate::config::Hold;
+
+/// A node's version, and the hold in its settings. Neither changes while its process runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Announcement {
+    /// The peer's feature level.
+    pub level: Level,
+    /// Empty for the releases up to 0.4.0.
+    pub release: ShortStr,
+    /// Whether the peer's settings hold an upgrade.
+    pub hold: Hold,
+}
+
+impl Announcement {
+    /// Returns that of this node.
+    pub fn own(hold: Hold) -> Self {
+        Announcement { level: Level::OWN, release: ShortStr::from_static(env!("CARGO_PKG_VERSION")), hold }
+    }
+
+    /// Returns that of a peer.
+    pub(crate) fn of(hello: &Hello) -> Self {
+        let hold = match UpgradeHold::try_from(hello.hold) {
+            Ok(UpgradeHold::None) => Hold::None,
+            Ok(UpgradeHold::Node) => Hold::Node,
+            // A switch cannot be undone, so an unknown kind of hold prevents it.
+            Ok(UpgradeHold::Cluster) | Err(_) => Hold::Cluster,
+        };
+        Announcement { level: Level::new(hello.features), release: ShortStr::truncated(&hello.release), hold }
+    }
+
+    /// Returns a hello that has only this announcement.
+    pub(crate) fn hello(&self) -> Hello {
+        let hold = match self.hold {
+            Hold::None => UpgradeHold::None,
+            Hold::Node => UpgradeHold::Node,
+            Hold::Cluster => UpgradeHold::Cluster,
+        };
+        Hello {
+            features: self.level.number(),
+            release: self.release.to_string(),
+            hold: hold.into(),
+            ..Hello::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_announcement_is_read_as_it_was_written() {
+        for hold in [Hold::None, Hold::Node, Hold::Cluster] {
+            assert_eq!(Announcement::of(&Announcement::own(hold).hello()), Announcement::own(hold));
+        }
+        assert_eq!(Announcement::of(&Hello { hold: 99, ..Hello::default() }).hold, Hold::Cluster);
+    }
+}

@@ -1,0 +1,321 @@
+//! Sends each command to the group that has its queue now, so that sessions need not know of moves (ADR 0061).
+//!
+//! A request waits while one of its queues is being handed over, and while one of its groups changes its epoch. Later
+//! requests of its session to the same address wait behind it.
+
+mod holdings;
+mod places;
+mod split;
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use metadata::Event;
+use parking_lot::{Mutex, RwLock};
+use queue::{CancelReason, Cancelled, Command, Move, Refusal, Reply};
+use tokio::sync::{Notify, oneshot, watch};
+use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId};
+
+use self::{
+    holdings::{Holding, Holdings},
+    places::Places,
+};
+use super::{
+    client::{Encoding, GroupClient, TICKS_MAX},
+    request::{Request, Waiter},
+};
+use crate::{
+    api::{AckOrder, Answer, ChunkReplies, MetadataObserver, Sessions},
+    raft::batcher::Route,
+};
+
+/// This node's clients of all groups, and the requests that cannot be given to one yet.
+pub struct Router {
+    node: NodeId,
+    boot: u64,
+    route: Arc<dyn Route>,
+    sessions: Arc<dyn Sessions>,
+    /// Hears of the metadata after the router.
+    observer: Arc<dyn MetadataObserver>,
+    /// The data directory has format 3, so chunks may have target sets.
+    pub is_format_marked: AtomicBool,
+    /// Locked before the clients and the holdings.
+    state: Arc<RwLock<State>>,
+    clients: RwLock<BTreeMap<GroupId, Arc<GroupClient>>>,
+    holdings: Arc<Mutex<Holdings>>,
+    wake: Arc<Notify>,
+    changes: watch::Sender<()>,
+}
+
+#[derive(Default)]
+struct State {
+    places: Places,
+    /// Each with the number of ticks for which it has waited.
+    waiting: VecDeque<(Request, u32)>,
+    /// The sessions and addresses of those.
+    blocked: BTreeSet<(SessionId, GroupId)>,
+}
+
+impl Router {
+    pub(crate) fn new(
+        node: NodeId,
+        boot: u64,
+        route: Arc<dyn Route>,
+        sessions: Arc<dyn Sessions>,
+        observer: Arc<dyn MetadataObserver>,
+    ) -> Self {
+        Router {
+            node,
+            boot,
+            route,
+            sessions,
+            observer,
+            is_format_marked: AtomicBool::new(false),
+            state: Arc::default(),
+            clients: RwLock::default(),
+            holdings: Arc::default(),
+            wake: Arc::default(),
+            changes: watch::Sender::default(),
+        }
+    }
+
+    pub(crate) fn client(&self, group: GroupId) -> Arc<GroupClient> {
+        if let Some(client) = self.clients.read().get(&group) {
+            return Arc::clone(client);
+        }
+        Arc::clone(self.clients.write().entry(group).or_insert_with(|| {
+            let client =
+                GroupClient::new(group, self.node, self.boot, Arc::clone(&self.route), Arc::clone(&self.sessions));
+            let (state, holdings) = (Arc::clone(&self.state), Arc::clone(&self.holdings));
+            let holders = move |group| {
+                let places = &state.read().places;
+                let is_here = |address, queue| places.group_of(address, queue) == group;
+                places.has_epoch(group).then(|| holdings.lock().holders(is_here))
+            };
+            Arc::new(client.of_router(Arc::clone(&self.wake), Box::new(holders)))
+        }))
+    }
+
+    pub fn clients(&self) -> BTreeMap<GroupId, Arc<GroupClient>> {
+        self.clients.read().clone()
+    }
+
+    /// Returns the group to which this node sends the commands for a queue.
+    pub(crate) fn group_of(&self, address: GroupId, queue: QueueId) -> GroupId {
+        self.state.read().places.group_of(address, queue)
+    }
+
+    /// Returns whether no request waits here, or would.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.state.read().places.is_settled()
+    }
+
+    /// Returns a receiver that is notified when the moves in the metadata or [`Router::group_of`] may have changed.
+    pub fn subscribe(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    /// Does as [`Groups::submit`](crate::Groups::submit), always through the log.
+    pub(crate) fn submit(&self, address: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
+        if address.local_node().is_some() {
+            return self.client(address).submit(self.encoding(&commands), session, token, commands, blob);
+        }
+        self.accept(Request { blob, ..Request::new(address, session, commands) }.with_token(token));
+    }
+
+    /// Submits acks and credit that may wait for the group's next entry.
+    pub(crate) fn submit_acks(
+        &self,
+        address: GroupId,
+        session: SessionId,
+        token: u64,
+        commands: Vec<Command>,
+        order: AckOrder,
+    ) {
+        let mut request = Request::new(address, session, commands).with_token(token);
+        request.origin.may_wait = true;
+        request.origin.ack_order = order;
+        self.accept(request);
+    }
+
+    /// Submits a command of this node at once. The future returns its reply, or `None` if that is not known.
+    pub fn ask(&self, address: GroupId, command: Command, blob: Blob) -> impl Future<Output = Option<Reply>> + use<> {
+        // The steps of a move must not wait behind a question about its queue.
+        let session = SessionId { node: self.node, serial: 1 + u64::from(command.queues().next().is_some()) };
+        let (sender, replies) = oneshot::channel();
+        self.accept(
+            Request { blob, ..Request::new(address, session, vec![command]) }
+                .with_callback(|replies| drop(sender.send(replies))),
+        );
+        async {
+            let Ok(ChunkReplies::Applied(mut answers)) = replies.await else { return None };
+            if let Answer::Reply(reply) = answers.pop()? { Some(reply) } else { None }
+        }
+    }
+
+    /// Does as [`GroupClient::tick`] for all requests. Messages that have waited too long here are dropped.
+    pub(crate) fn tick(&self) {
+        self.clients().values().for_each(|client| client.tick());
+        let (mut late, mut interrupted) = (Vec::new(), BTreeSet::new());
+        self.state.write().waiting.retain_mut(|(request, ticks)| {
+            *ticks = ticks.saturating_add(1);
+            let (origin, has_messages) = (&mut request.origin, request.blob.slot_count() > 0);
+            // Later messages go too: after them, a stream would take the repeated earlier ones for duplicates.
+            let is_late =
+                *ticks > TICKS_MAX || (has_messages && interrupted.contains(&(origin.session, origin.address)));
+            let is_dropped = is_late && has_messages && origin.closes.is_empty();
+            late.extend(origin.waiter.take_if(|_| is_late));
+            interrupted.extend(is_dropped.then_some((origin.session, origin.address)));
+            !is_dropped
+        });
+        Waiter::fail_all(late, &*self.sessions);
+    }
+
+    /// Sends the requests that wait, as soon as they may go, until the future is dropped.
+    pub(crate) async fn run(self: Arc<Self>) {
+        loop {
+            self.wake.notified().await;
+            self.follow_fences();
+            self.release();
+        }
+    }
+
+    fn accept(&self, mut request: Request) {
+        let (mut refused, state) = (Vec::new(), self.state.read());
+        if state.places.is_settled() {
+            Holdings::follow(&self.holdings, &mut request);
+            self.dispatch(&state.places, request, &mut refused);
+            drop(state);
+        } else {
+            drop(state);
+            let mut state = self.state.write();
+            Holdings::follow(&self.holdings, &mut request);
+            self.dispatch_or_wait(&mut state, (request, 0), &mut refused);
+        }
+        Waiter::fail_all(refused, &*self.sessions);
+    }
+
+    fn dispatch_or_wait(&self, state: &mut State, (request, ticks): (Request, u32), refused: &mut Vec<Waiter>) {
+        let key = (request.origin.session, request.origin.address);
+        if state.blocked.contains(&key) || state.places.holds(&request) {
+            state.blocked.insert(key);
+            state.waiting.push_back((request, ticks));
+        } else {
+            self.dispatch(&state.places, request, refused);
+        }
+    }
+
+    fn dispatch(&self, places: &Places, request: Request, refused: &mut Vec<Waiter>) {
+        let mut send = |(group, part): (GroupId, Request)| {
+            refused.extend(self.client(group).send(self.encoding(&part.commands), part))
+        };
+        match places.only_group(&request) {
+            Some(group) => send((group, request)),
+            None => split::by_group(request, places, &self.sessions).into_iter().for_each(send),
+        }
+    }
+
+    fn encoding(&self, commands: &[Command]) -> Encoding {
+        let takes_target_sets = self.is_format_marked.load(Ordering::Relaxed);
+        if takes_target_sets && proto::chunk::has_fan_out(commands) { Encoding::TargetSets } else { Encoding::Plain }
+    }
+
+    fn release(self: &Arc<Self>) {
+        let (mut state, mut taken_back, mut refused) = (self.state.write(), Vec::new(), Vec::new());
+        let Some(resumed) = state.places.advance(|group, epoch| {
+            self.client(group).enter_epoch(epoch).map(|requests| taken_back.extend(requests)).is_some()
+        }) else {
+            return;
+        };
+        let mut holdings: Vec<Holding> =
+            resumed.iter().flat_map(|queue| self.holdings.lock().of_queue(*queue)).collect();
+        let waiting = std::mem::take(&mut state.waiting);
+        state.blocked.clear();
+        // What a group has refused was submitted before all that waits for the same queues.
+        let unsent: Vec<_> = taken_back.into_iter().map(|request| (request, 0)).chain(waiting).collect();
+        // A session that was ended must hear of it before its next acks are reported as committed.
+        holdings::undo(&mut holdings, unsent.iter().map(|(request, _)| request));
+        for request in holdings.into_iter().map(|holding| (self.resume(holding), 0)).chain(unsent) {
+            self.dispatch_or_wait(&mut state, request, &mut refused);
+        }
+        drop(state);
+        Waiter::fail_all(refused, &*self.sessions);
+        if !resumed.is_empty() {
+            self.changes.send_replace(());
+        }
+    }
+
+    /// Returns the request with which a session goes on in a queue that was inactive. Deliveries and reports of its pace may
+    /// have been lost. And a group to which this node has never sent anything may have ended the session without fencing it.
+    fn resume(self: &Arc<Self>, holding: Holding) -> Request {
+        let (router, Holding { session, address, queue, .. }) = (Arc::downgrade(self), &holding);
+        let (session, queue) = (*session, *queue);
+        let checks = holding.consumers.iter().map(|number| Move::Check { queue, number: *number });
+        let commands = [Move::Reissue { queue }].into_iter().chain(checks).map(Command::Move).collect();
+        Request::new(*address, session, commands).with_callback(move |replies| {
+            let Some(router) = router.upgrade() else { return };
+            let ChunkReplies::Applied(answers) = replies else {
+                let again = router.holdings.lock().refresh(holding);
+                return again.into_iter().for_each(|holding| router.accept(router.resume(holding)));
+            };
+            for (number, answer) in holding.consumers.into_iter().zip(answers.into_iter().skip(1)) {
+                if answer == Answer::Reply(Reply::Refused(Refusal::NoSuchConsumer)) {
+                    router.sessions.cancelled(Cancelled {
+                        consumer: ConsumerKey { session, number },
+                        queue,
+                        reason: CancelReason::SessionLost { queue },
+                    });
+                }
+            }
+        })
+    }
+
+    /// Repeats the ends of sessions that a fence has dropped.
+    fn follow_fences(&self) {
+        for client in self.clients().values() {
+            client.take_unclosed().into_iter().flatten().for_each(|request| self.accept(request));
+        }
+    }
+
+    fn notify(&self) {
+        self.wake.notify_one();
+        self.changes.send_replace(());
+    }
+}
+
+impl MetadataObserver for Router {
+    fn changed(&self, machine: &metadata::Machine, events: &[Event]) {
+        for event in events {
+            match *event {
+                Event::MoveChanged { queue } => {
+                    self.state.write().places.follow(machine, queue);
+                    self.notify();
+                }
+                Event::QueueDeleted { queue, group, .. } if group.local_node().is_none() => {
+                    self.holdings.lock().forget(queue);
+                    if self.state.read().places.knows(queue) {
+                        self.state.write().places.follow(machine, Some(queue));
+                        self.notify();
+                    }
+                }
+                _ => {}
+            }
+        }
+        self.observer.changed(machine, events);
+    }
+
+    fn replaced(&self, machine: &metadata::Machine) {
+        let used = self.holdings.lock().queues();
+        self.state.write().places.follow_all(machine, used);
+        self.notify();
+        self.observer.replaced(machine);
+    }
+}
+
+#[cfg(test)]
+mod tests;
