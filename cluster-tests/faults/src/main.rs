@@ -32,9 +32,12 @@ struct Args {
     /// Lists the scenarios; with --scenario S18-sweep, S38 or S39, also all cells of that one
     #[arg(long)]
     list: bool,
-    /// Only this scenario, or those whose names begin so: S8, S8-leader
+    /// Only this scenario, or those whose names begin so: S8, S8-leader; may be given several times
     #[arg(long, value_name = "NAME")]
-    scenario: Option<String>,
+    scenario: Vec<String>,
+    /// Not this scenario, nor those whose names begin so; may be given several times
+    #[arg(long, value_name = "NAME")]
+    except: Vec<String>,
     /// Only the scenarios that every change must pass
     #[arg(long)]
     quick: bool,
@@ -71,7 +74,7 @@ fn start(args: Args) -> Result<bool> {
         }
         let cells = disk_sweep::cells();
         println!("  {:<16} each kind of file is damaged in each way; {} cells, such as:", "S18-sweep", cells.len());
-        let is_named = |name: &str| args.scenario.as_ref().is_some_and(|prefix| name.starts_with(prefix));
+        let is_named = |name: &str| args.scenario.iter().any(|prefix| name.starts_with(prefix));
         for cell in cells.into_iter().filter(|cell| cell.is_quick() || is_named(&cell.to_string())) {
             println!("{} {cell}", if cell.is_quick() { "*" } else { " " });
         }
@@ -91,7 +94,8 @@ fn start(args: Args) -> Result<bool> {
         second_binary: args.second_binary,
         first_binary: args.first_binary,
         folder: paths::root()?.join("target/faults"),
-        scenario: args.scenario,
+        scenarios: args.scenario,
+        except: args.except,
         is_quick: args.quick,
         seed: args.seed,
         faults_for: Duration::from_secs(args.seconds),

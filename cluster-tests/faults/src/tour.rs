@@ -42,8 +42,10 @@ pub struct Tour {
     /// The folder for histories and reports. A run replaces what an earlier one with the same scenario and seed has
     /// left.
     pub folder: PathBuf,
-    /// Runs only scenarios whose name is this, or begins with this and a dash; `None` for all.
-    pub scenario: Option<String>,
+    /// Runs only scenarios whose name is one of these, or begins with one and a dash; all if it is empty.
+    pub scenarios: Vec<String>,
+    /// Leaves out the scenarios that are named in the same way.
+    pub except: Vec<String>,
     /// Runs only the scenarios that every change must pass.
     pub is_quick: bool,
     /// The seed of everything that happens by chance.
@@ -137,11 +139,9 @@ pub fn run(tour: &Tour) -> Result<bool> {
 }
 
 fn is_chosen(tour: &Tour, id: &str, is_quick: bool) -> bool {
-    let named = tour.scenario.as_ref().is_none_or(|name| {
-        let rest = id.strip_prefix(name.as_str());
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
-    });
-    named && (is_quick || !tour.is_quick)
+    let matches = |name: &String| id.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'));
+    let is_named = tour.scenarios.is_empty() || tour.scenarios.iter().any(matches);
+    is_named && !tour.except.iter().any(matches) && (is_quick || !tour.is_quick)
 }
 
 fn place(folder: &Path) -> PathBuf {

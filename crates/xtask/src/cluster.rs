@@ -6,6 +6,7 @@
 mod certificates;
 mod command;
 mod file;
+mod first_build;
 mod spec;
 
 use std::{

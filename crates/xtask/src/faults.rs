@@ -20,9 +20,12 @@ pub const SHIM: &str = "cluster-tests/shim/Cargo.toml";
 /// What to run.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct FaultsArgs {
-    /// Only this scenario, or those whose names begin so: S8, S8-leader
+    /// Only this scenario, or those whose names begin so: S8, S8-leader; may be given several times
     #[arg(long, value_name = "NAME")]
-    scenario: Option<String>,
+    scenario: Vec<String>,
+    /// Not this scenario, nor those whose names begin so; may be given several times
+    #[arg(long, value_name = "NAME")]
+    except: Vec<String>,
     /// What is by chance comes from this
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -67,6 +70,8 @@ const TEST_SECONDS: u64 = 6;
 const FULL_SECONDS: u64 = 25;
 /// The seed of the tests, always the same: a change must not fail for a bug that was there before it.
 const TEST_SEED: u64 = 1;
+/// The scenarios whose quick ones are in the first level of the tests.
+const PARTITIONS_AND_KILLS: [&str; 4] = ["S1", "S4", "S8", "S10"];
 
 /// Runs the part that every change must pass, with the binaries that are built: some scenarios, a few seconds each. The
 /// time without confirms is reported and not judged, since other tests share the machine.
@@ -77,9 +82,19 @@ pub fn bounded() -> Result<()> {
     start(&paths::root()?, &FaultsArgs { quick: true, ..untimed() })
 }
 
+/// Runs the partitions and kills of [`bounded`].
+pub(crate) fn partitions_and_kills(root: &Path) -> Result<()> {
+    start(root, &FaultsArgs { quick: true, scenario: PARTITIONS_AND_KILLS.map(str::to_owned).into(), ..untimed() })
+}
+
+/// Runs the other scenarios of [`bounded`].
+pub(crate) fn other_quick_scenarios(root: &Path) -> Result<()> {
+    start(root, &FaultsArgs { quick: true, except: PARTITIONS_AND_KILLS.map(str::to_owned).into(), ..untimed() })
+}
+
 /// Runs the rolling upgrade from this binary as [`bounded`] runs its scenarios.
 pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
-    start(root, &FaultsArgs { scenario: Some("S21-upgrade".to_owned()), old_binary: Some(old_binary), ..untimed() })
+    start(root, &FaultsArgs { scenario: vec!["S21-upgrade".to_owned()], old_binary: Some(old_binary), ..untimed() })
 }
 
 /// Runs all scenarios with their time bounds, with the binaries that are built. It builds the earlier releases on demand.
@@ -121,9 +136,8 @@ fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
     let mut command = Command::new(cargo::binary("faults")?);
     command.current_dir(root).arg("--broker").arg(broker).arg("--shim").arg(shim);
     command.args(["--seed", &args.seed.to_string(), "--seconds", &args.seconds.to_string()]);
-    if let Some(scenario) = &args.scenario {
-        command.args(["--scenario", scenario]);
-    }
+    command.args(args.scenario.iter().flat_map(|name| ["--scenario", name]));
+    command.args(args.except.iter().flat_map(|name| ["--except", name]));
     for (flag, given, commit) in [
         ("--old-binary", &args.old_binary, released::LAST),
         ("--third-binary", &args.third_binary, released::THIRD),

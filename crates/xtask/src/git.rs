@@ -66,6 +66,11 @@ pub(crate) fn working_tree(root: &Path) -> Result<String> {
     Ok(tree?.trim().to_owned())
 }
 
+/// Lists the names and hashes of these files and folders in a tree.
+pub(crate) fn entries(root: &Path, tree: &str, paths: &[&str]) -> Result<String> {
+    shell::capture(git(root).args(["ls-tree", tree, "--"]).args(paths))
+}
+
 fn git(root: &Path) -> Command {
     let mut git = Command::new("git");
     git.current_dir(root);

@@ -30,6 +30,9 @@ const PYTHON_FOLDERS: [&str; 9] = [
     "cluster-tests/openstack",
 ];
 
+/// The folders with [`PYTHON_FOLDERS`], what they import, and the versions of the tools.
+pub(crate) const PYTHON_INPUTS: [&str; 2] = ["clients/python", "cluster-tests"];
+
 /// Checks the format, the lints and the types of [`PYTHON_FOLDERS`].
 pub(crate) fn check_python(root: &Path) -> Result<()> {
     let (interpreter, _lock) = python::client_environment(root)?;

@@ -1,7 +1,7 @@
-//! `cargo xtask test`: runs everything that a change must pass, and ends with a table of the steps.
+//! `cargo xtask test`: runs one level of the tests, and ends with a table of the steps.
 //!
 //! `plan` lists the steps, and `changed` finds those that an edit can affect. Each runs in a process of its own (`runner`),
-//! which is measured (`cpu`) and whose output is logged and counted (`tally`). `passed` lets a full run resume.
+//! which is measured (`cpu`) and whose output is logged and counted (`tally`). `passed` knows which need not run again.
 
 mod changed;
 mod cpu;
@@ -26,13 +26,16 @@ use crate::{paths, shared_target};
 /// Which tests to run.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct TestArgs {
-    /// Also run the slow tests that a release must pass; steps that have passed for this tree are not run again
+    /// Run the second level instead: the other steps that CI runs
+    #[arg(long, conflicts_with_all = ["full", "only", "changed"])]
+    extended: bool,
+    /// Run both levels and the slow tests that a release must pass; steps that have passed for this tree are not run again
     #[arg(long)]
     full: bool,
-    /// With --full, also run the steps that have passed for this tree
-    #[arg(long, requires = "full")]
+    /// Also run the steps that have passed for the same files
+    #[arg(long)]
     fresh: bool,
-    /// Run only the steps whose name contains this, and the builds that they need; may be given several times
+    /// Run only the steps of both levels whose name contains this, and the builds that they need; may be given several times
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
     /// Run only what the differences from this commit can affect; without one, the uncommitted changes
@@ -52,7 +55,7 @@ pub struct TestArgs {
     measure: Vec<OsString>,
 }
 
-/// Runs all steps that a change must pass.
+/// Runs the first level.
 ///
 /// # Errors
 /// As [`run_with`].
@@ -76,7 +79,7 @@ pub fn run_with(args: &TestArgs) -> Result<()> {
         return step.with_context(|| format!("there is no step \"{name}\""))?.run(&root);
     }
     let affected = args.changed.as_ref().map(|revision| Affected::since(&root, revision)).transpose()?;
-    let passed = if args.full { Passed::open(&root)? } else { None };
+    let passed = Passed::open(&root, args.full)?;
     let resumed = if args.fresh { None } else { passed.as_ref() };
     let (stages, earlier) = choose(args, affected.as_ref(), resumed)?;
     if args.list {
@@ -99,7 +102,9 @@ fn choose(args: &TestArgs, affected: Option<&Affected>, passed: Option<&Passed>)
     }
     let is_chosen = |step: &Step| match affected {
         Some(affected) => affected.includes(&step.name),
-        None => args.only.is_empty() || args.only.iter().any(|text| step.name.contains(text)),
+        None if !args.only.is_empty() => args.only.iter().any(|text| step.name.contains(text)),
+        None if args.extended => !step.is_quick,
+        None => args.full || step.is_quick,
     };
     let mut earlier = Vec::new();
     if let Some(passed) = passed {
@@ -147,4 +152,24 @@ pub fn step(name: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
     work().with_context(|| format!("the step \"{name}\" failed"))?;
     println!("== {name}: passed in {:.1} s", begin.elapsed().as_secs_f64());
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn tests(args: &TestArgs) -> BTreeSet<String> {
+        let (stages, _) = choose(args, None, None).unwrap();
+        stages.into_iter().flatten().flatten().filter(|step| !step.is_build).map(|step| step.name).collect()
+    }
+
+    #[test]
+    fn each_step_is_in_one_of_the_two_levels() {
+        let first = tests(&TestArgs::default());
+        let second = tests(&TestArgs { extended: true, ..TestArgs::default() });
+        assert!(first.is_disjoint(&second));
+        assert_eq!(&first | &second, tests(&TestArgs { only: vec![String::new()], ..TestArgs::default() }));
+    }
 }

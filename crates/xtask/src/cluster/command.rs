@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use comfy_table::{Table, presets::UTF8_BORDERS_ONLY};
 
-use super::{Cluster, ClusterFile, ClusterSpec, NODES, certificates::CLIENT};
+use super::{Cluster, ClusterFile, ClusterSpec, NODES, certificates::CLIENT, first_build};
 use crate::{cargo, paths};
 
 /// What to do with the local cluster.
@@ -53,6 +53,7 @@ pub fn run(command: ClusterCommand) -> Result<()> {
     let cluster = Cluster::new(spec(&root, &command)?);
     match command {
         ClusterCommand::Up { tls, .. } => {
+            first_build::announce(&root)?;
             let binary = cargo::build_broker(&root)?;
             if tls {
                 cluster.up_secure(&binary)?

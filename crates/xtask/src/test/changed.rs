@@ -84,11 +84,99 @@ const PATHS: &[(&str, &[&str])] = &[
         "crates/perf/",
         &["conformance: ordinary", "conformance: senders", "conformance: tools", "compatibility", "chart: pods"],
     ),
-    ("crates/protocol-mqtt/", &["conformance: mqtt", "compatibility", "faults", "rolling upgrade"]),
+    // The operators' side.
+    ("crates/management/", OPERATIONS),
+    ("crates/api-documents/", OPERATIONS),
+    ("crates/archive/", &["conformance: links", "compatibility", "simulation: special seeds", "chart: pods"]),
+    ("crates/identity/", &["conformance: senders", "management UI in a browser"]),
+    ("crates/certs/", TLS),
+    ("crates/tls/", TLS),
+    // The protocols.
+    ("crates/protocol-amqp091/", AMQP_0_9_1),
+    ("crates/amqp-connection/", AMQP_0_9_1),
+    ("crates/amqp-codec/", AMQP_0_9_1),
+    ("crates/amqp091-client/", &["conformance: links", "conformance: ordinary", "faults", "simulation"]),
+    ("crates/protocol-amqp10/", AMQP_1_0),
+    ("crates/amqp10-client/", AMQP_1_0),
+    ("crates/amqp10-codec/", AMQP_1_0),
+    ("crates/amqp10-connection/", AMQP_1_0),
+    ("crates/protocol-stream/", STREAM),
+    ("crates/stream-codec/", STREAM),
+    ("crates/protocol-mqtt/", MQTT),
+    ("crates/mqtt-codec/", MQTT),
     ("crates/protocol-stomp/", &["conformance: stomp", "compatibility"]),
     ("crates/stomp-codec/", &["conformance: stomp", "compatibility"]),
     ("crates/protocol-zeromq/", &["conformance: zeromq", "compatibility"]),
     ("crates/zmtp-codec/", &["conformance: zeromq", "compatibility"]),
+    // The core.
+    ("crates/broker-core/", CORE),
+    ("crates/amqp-server/", CORE),
+    ("crates/auth/", CORE),
+    ("crates/filter/", CORE),
+    ("crates/message/", CORE),
+    ("crates/origin/", CORE),
+    ("crates/patterns/", CORE),
+    ("crates/routing/", CORE),
+    // Storage and replication.
+    ("crates/storage/", REPLICATION),
+    ("crates/replication/", REPLICATION),
+    ("crates/replication-core/", REPLICATION),
+    // The state machines.
+    ("crates/queue/", MACHINES),
+    ("crates/stream/", MACHINES),
+    ("crates/metadata/", MACHINES),
+];
+const OPERATIONS: &[&str] = &[
+    "conformance: behaviours",
+    "conformance: life",
+    "conformance: links",
+    "conformance: senders",
+    "conformance: tools",
+    "compatibility",
+    "chart: pods",
+    "management UI in a browser",
+];
+const TLS: &[&str] = &["conformance: secure", "conformance: links", "chart: pods"];
+const AMQP_0_9_1: &[&str] = &[
+    "conformance: adversarial",
+    "conformance: bad-input",
+    "conformance: behaviours",
+    "conformance: conversions",
+    "conformance: edges",
+    "conformance: ordinary",
+    "conformance: secure",
+    "conformance: stock",
+    "conformance: suites",
+    "compatibility",
+    "faults: partitions and kills",
+    "manual: ",
+    "simulation",
+];
+const AMQP_1_0: &[&str] =
+    &["conformance: amqp10", "conformance: links", "compatibility", "faults: partitions and kills", "simulation"];
+const STREAM: &[&str] =
+    &["conformance: conversions", "conformance: senders", "conformance: tools", "compatibility", "simulation"];
+const MQTT: &[&str] = &["conformance: mqtt", "compatibility", "faults: the others", "simulation: special seeds"];
+const CORE: &[&str] = &["conformance: ", "compatibility", "faults: partitions and kills", "manual: ", "simulation"];
+const REPLICATION: &[&str] = &[
+    "conformance: life",
+    "conformance: links",
+    "conformance: minority",
+    "conformance: ordinary",
+    "compatibility",
+    "faults",
+    "rolling upgrade",
+    "simulation",
+];
+const MACHINES: &[&str] = &[
+    "conformance: adversarial",
+    "conformance: amqp10",
+    "conformance: behaviours",
+    "conformance: mqtt",
+    "compatibility",
+    "faults: partitions and kills",
+    "rolling upgrade",
+    "simulation",
 ];
 /// The steps that any file of a crate can affect.
 const RUST_STEPS: [&str; 3] = ["format", "build and lint the tests", "unit and property tests"];
@@ -290,7 +378,24 @@ mod tests {
     }
 
     #[test]
-    fn the_core_a_manifest_and_an_unknown_path_select_everything() {
+    fn each_part_of_the_broker_runs_its_own_steps() {
+        for (folder, runs, skips) in [
+            ("queue", "conformance: behaviours", "conformance: tools"),
+            ("storage", "faults: the others", "conformance: amqp10"),
+            ("broker-core", "conformance: stomp", "rolling upgrade"),
+            ("protocol-amqp091", "conformance: stock", "conformance: amqp10"),
+            ("amqp10-codec", "conformance: amqp10", "conformance: stock"),
+            ("protocol-stream", "conformance: conversions", "conformance: mqtt"),
+            ("management", "conformance: tools", "simulation"),
+        ] {
+            let steps = steps(&[&format!("crates/{folder}/src/lib.rs")]);
+            assert!(steps.iter().any(|step| step == runs), "{folder}: {steps:?}");
+            assert!(steps.iter().all(|step| step != skips), "{folder}: {steps:?}");
+        }
+    }
+
+    #[test]
+    fn a_shared_crate_a_manifest_and_an_unknown_path_select_everything() {
         let all = plan::stages(false, &[]).iter().flatten().flatten().count();
         for path in ["crates/types/src/lib.rs", "crates/ctl/Cargo.toml", "crates/ctl2/a.rs", "proto/a.proto", "new"] {
             assert_eq!(affected(&["README.md", path]), Affected::Everything(path.to_owned()));

@@ -1,8 +1,10 @@
-//! Records the steps of `--full` that have passed for a tree, so that a later run resumes after them.
+//! Records the steps that need not run again. One that names its inputs has passed for those files. With `--full`, any other
+//! has passed for the whole tree, so that a later run resumes after it.
 
 use std::{
     collections::BTreeMap,
     env, fs,
+    hash::{DefaultHasher, Hash, Hasher},
     io::ErrorKind,
     path::{Path, PathBuf},
     time::Duration,
@@ -22,8 +24,10 @@ const NARROWING: [&str; 5] = ["AMQP10_", "CONFORMANCE_", "FAULTS_", "PROPTEST_CA
 pub(super) struct Passed {
     root: PathBuf,
     tree: String,
-    /// Has a file for each step.
-    folder: PathBuf,
+    /// Has a folder for each tree and each set of inputs, with a file for each step.
+    records: PathBuf,
+    /// Whether steps without inputs are recorded.
+    is_full: bool,
     /// The files as they were when `tree` was computed. After any edit, a step may have used other files or their build.
     change_times: BTreeMap<String, (i64, i64)>,
 }
@@ -37,7 +41,7 @@ struct Record {
 
 impl Passed {
     /// Opens the records of the checkout's tree. Prints the reason and returns `None` if this run cannot have any.
-    pub(super) fn open(root: &Path) -> Result<Option<Self>> {
+    pub(super) fn open(root: &Path, is_full: bool) -> Result<Option<Self>> {
         let mut variables = env::vars_os().map(|(name, _)| name.to_string_lossy().into_owned());
         if let Some(name) = variables.find(|name| NARROWING.iter().any(|prefix| name.starts_with(prefix))) {
             println!("{name} changes what is tested, so this run neither resumes nor records its steps");
@@ -47,20 +51,18 @@ impl Passed {
             println!("this is not a git checkout, so this run neither resumes nor records its steps");
             return Ok(None);
         }
-        Self::open_in(root, &paths::cache()?.join("passed")).map(Some)
+        Self::open_in(root, &paths::cache()?.join("passed"), is_full).map(Some)
     }
 
-    fn open_in(root: &Path, records: &Path) -> Result<Self> {
+    fn open_in(root: &Path, records: &Path, is_full: bool) -> Result<Self> {
         let change_times = git::change_times(root)?;
         let tree = git::working_tree(root)?;
-        let folder = records.join(&tree);
-        fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
-        Ok(Passed { root: root.to_owned(), tree, folder, change_times })
+        Ok(Passed { root: root.to_owned(), tree, records: records.to_owned(), is_full, change_times })
     }
 
     /// Returns the outcome with which a step has passed earlier.
     pub(super) fn get(&self, step: &Step) -> Result<Option<Outcome>> {
-        let file = self.file(step);
+        let Some(file) = self.file(step)? else { return Ok(None) };
         let text = match fs::read_to_string(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             read => read.with_context(|| format!("cannot read {}", file.display()))?,
@@ -72,6 +74,7 @@ impl Passed {
 
     /// Records a step that has passed without skipping a test for lack of a tool. Any other outcome withdraws its record.
     pub(super) fn set(&self, step: &Step, outcome: &Outcome) -> Result<()> {
+        let Some(file) = self.file(step)? else { return Ok(()) };
         if git::change_times(&self.root)? != self.change_times {
             println!("== {}: not recorded, since files have changed during the run", step.name);
             return Ok(());
@@ -79,7 +82,6 @@ impl Passed {
         if step.tests_last_commit && git::resolve(&self.root, "HEAD^{tree}")? != self.tree {
             return Ok(());
         }
-        let file = self.file(step);
         let written = if outcome.error.is_none() && outcome.tally.missing.is_empty() {
             let record = Record { tally: outcome.tally.clone(), elapsed: outcome.elapsed };
             fs::write(&file, serde_json::to_vec(&record)?)
@@ -91,8 +93,20 @@ impl Passed {
         written.with_context(|| format!("cannot write {}", file.display()))
     }
 
-    fn file(&self, step: &Step) -> PathBuf {
-        self.folder.join(step.file_name("json"))
+    /// Returns the file of a step's record, and makes its folder; `None` if the step always runs.
+    fn file(&self, step: &Step) -> Result<Option<PathBuf>> {
+        let key = if !step.inputs.is_empty() {
+            let mut hasher = DefaultHasher::new();
+            git::entries(&self.root, &self.tree, &step.inputs)?.hash(&mut hasher);
+            format!("inputs-{:016x}", hasher.finish())
+        } else if self.is_full {
+            self.tree.clone()
+        } else {
+            return Ok(None);
+        };
+        let folder = self.records.join(key);
+        fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        Ok(Some(folder.join(step.file_name("json"))))
     }
 }
 
@@ -114,7 +128,7 @@ mod tests {
     #[test]
     fn a_pass_holds_for_its_tree_whether_that_is_committed_or_not() {
         let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
-        let open = || Passed::open_in(sample.root(), records.path()).unwrap();
+        let open = || Passed::open_in(sample.root(), records.path(), true).unwrap();
         sample.write("edited", "one");
         open().set(&step("faults"), &outcome("ok - a", None)).unwrap();
         sample.commit();
@@ -125,9 +139,28 @@ mod tests {
     }
 
     #[test]
+    fn without_full_only_a_step_with_inputs_is_recorded_and_only_they_count() {
+        let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
+        let open = || Passed::open_in(sample.root(), records.path(), false).unwrap();
+        let mut reader = step("Go lints");
+        reader.inputs = vec!["edited", "new"];
+        for step in [&reader, &step("faults")] {
+            open().set(step, &outcome("ok - a", None)).unwrap();
+        }
+        assert!(open().get(&step("faults")).unwrap().is_none());
+        sample.write("kept", "other");
+        assert!(open().get(&reader).unwrap().is_some());
+        for path in ["edited", "new"] {
+            open().set(&reader, &outcome("ok - a", None)).unwrap();
+            sample.write(path, "other");
+            assert!(open().get(&reader).unwrap().is_none(), "{path}");
+        }
+    }
+
+    #[test]
     fn a_failure_or_a_missing_tool_withdraws_a_pass() {
         let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
-        let passed = Passed::open_in(sample.root(), records.path()).unwrap();
+        let passed = Passed::open_in(sample.root(), records.path(), true).unwrap();
         for later in [outcome("ok - a", Some("exit 1")), outcome("skipped: no helm", None)] {
             passed.set(&step("faults"), &outcome("ok - a", None)).unwrap();
             passed.set(&step("faults"), &later).unwrap();
@@ -138,7 +171,7 @@ mod tests {
     #[test]
     fn nothing_is_recorded_after_an_edit_during_the_run_even_if_that_is_undone() {
         let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
-        let passed = Passed::open_in(sample.root(), records.path()).unwrap();
+        let passed = Passed::open_in(sample.root(), records.path(), true).unwrap();
         // File times advance in ticks of some milliseconds.
         while git::change_times(sample.root()).unwrap() == passed.change_times {
             sample.write("edited", "other");
@@ -153,7 +186,7 @@ mod tests {
         let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
         let install = step("cargo install --git");
         sample.write("edited", "one");
-        let passed = Passed::open_in(sample.root(), records.path()).unwrap();
+        let passed = Passed::open_in(sample.root(), records.path(), true).unwrap();
         passed.set(&install, &outcome("ok - a", None)).unwrap();
         assert!(passed.get(&install).unwrap().is_none());
         sample.commit();

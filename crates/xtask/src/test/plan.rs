@@ -31,6 +31,11 @@ const TEST_THREADS_MIN: usize = 4;
 /// The variable that lists the crates whose unit tests run.
 const CHOSEN_PACKAGES: &str = "XTASK_PACKAGES";
 
+/// The parts of conformance in the first level. They need Python, and `stock` uses the other languages that are installed.
+const QUICK_PARTS: [&str; 5] = ["minority", "edges", "bad-input", "behaviours", "stock"];
+/// The paths that decide how any step is run.
+const TASK_INPUTS: [&str; 2] = ["crates/xtask", "Cargo.lock"];
+
 /// The outputs of the builds, in their order. Each needs those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Built {
@@ -49,6 +54,10 @@ pub(super) struct Step {
     pub(super) is_build: bool,
     /// Set for steps without timeouts, which run at the lowest CPU priority.
     pub(super) is_background: bool,
+    /// Set for the steps of the first level, which a contributor runs before each commit.
+    pub(super) is_quick: bool,
+    /// For a step that does not run the broker: all paths that it reads. It is skipped while they are unchanged.
+    pub(super) inputs: Vec<&'static str>,
     /// Set for a step that does not see uncommitted changes.
     pub(super) tests_last_commit: bool,
     /// The last build that the step needs. For a build, that is itself.
@@ -73,19 +82,31 @@ impl Step {
         Step { is_background: true, ..self }
     }
 
+    fn quick(self) -> Self {
+        Step { is_quick: true, ..self }
+    }
+
+    fn reading(self, paths: &[&'static str]) -> Self {
+        Step { inputs: [paths, &TASK_INPUTS].concat(), ..self }
+    }
+
     fn needing(self, needs: Built) -> Self {
         Step { needs, ..self }
     }
 }
 
-/// Returns the stages of a run, with `is_full` those of a release. Unless `packages` is empty, only the unit tests of those
+/// Returns the stages of both levels, or with `is_full` those of a release. Unless `packages` is empty, only the unit tests of those
 /// crates run.
 pub(super) fn stages(is_full: bool, packages: &[String]) -> Vec<Stage> {
     let alone = |step| vec![vec![step]];
-    let checks = [step("format", lints::check_format), step("tidy", tidy::check), step("Go lints", lints::check_go)];
+    let checks = [
+        step("format", lints::check_format).quick(),
+        step("tidy", tidy::check).quick(),
+        step("Go lints", lints::check_go).reading(&[lints::NATS_LOAD]),
+    ];
     let mut builds = vec![
         // First, so that the unit tests have started before the build takes cargo's lock.
-        step("management UI", page::check).needing(Built::Nothing),
+        step("management UI", page::check).reading(&["crates/page"]).needing(Built::Nothing),
         build("build the broker", Built::Broker, |root| cargo::build_broker(root).map(drop)).in_background(),
     ];
     builds.extend(is_full.then(|| build("packages", Built::Packages, shipped::check_packages).in_background()));
@@ -95,8 +116,10 @@ pub(super) fn stages(is_full: bool, packages: &[String]) -> Vec<Stage> {
         alone(build("RocksDB", Built::RocksDb, rocksdb::ensure)),
         alone(build("build and lint the tests", Built::Tests, lints::check)),
         vec![
-            vec![step("unit and property tests", move |root| unit_tests(root, &packages)).needing(Built::Tests)],
-            vec![step("simulation", |_| sim::ordinary_seeds()).needing(Built::Tests).in_background()],
+            vec![
+                step("unit and property tests", move |root| unit_tests(root, &packages)).needing(Built::Tests).quick(),
+            ],
+            vec![step("simulation", |_| sim::ordinary_seeds()).needing(Built::Tests).in_background().quick()],
             builds,
         ],
         cluster_tests(is_full),
@@ -127,24 +150,30 @@ fn cluster_tests(is_full: bool) -> Stage {
     let demanding = ["ordinary", "adversarial", "life"];
     let mut clients: Lane =
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect();
-    let mut senders =
-        vec![step("Python lints", lints::check_python).needing(Built::Nothing), part("senders", SENDER_PORTS)];
+    let python_lints = step("Python lints", lints::check_python).reading(&lints::PYTHON_INPUTS);
+    let mut senders = vec![python_lints.needing(Built::Nothing).quick(), part("senders", SENDER_PORTS)];
     // These four take their ports from one range.
     let protocols = ["links", "mqtt", "stomp", "zeromq"].map(|name| part(name, SENDER_PORTS));
     let tools = [
         part("tools", TOOL_PORTS),
-        step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
+        step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()]))
+            .quick(),
     ];
-    let rendering = step("chart: rendering", |root| chart::with_helm(root, &["render"]));
+    let rendering = step("chart: rendering", |root| chart::with_helm(root, &["render"]))
+        .reading(&["helm", "cluster-tests/chart", "docs/reference/configuration.md"])
+        .needing(Built::Tests);
     let last_release =
         step("build the last release", move |root| with_release(root, is_full, |_| Ok(()))).needing(Built::RocksDb);
     if !is_full {
-        let faults = step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded()));
+        let partitions = step("faults: partitions and kills", faults::partitions_and_kills).quick();
+        let faults = step("faults: the others", |root| {
+            faults::test_shim(root).and_then(|()| faults::other_quick_scenarios(root))
+        });
         return vec![
             clients,
             senders,
             protocols.into_iter().chain(tools).collect(),
-            vec![faults, rendering],
+            vec![partitions, faults, rendering],
             vec![last_release.in_background()],
         ];
     }
@@ -222,6 +251,8 @@ fn step(name: &str, work: impl Fn(&Path) -> Result<()> + Sync + 'static) -> Step
         name: name.to_owned(),
         is_build: false,
         is_background: false,
+        is_quick: false,
+        inputs: Vec::new(),
         tests_last_commit: false,
         needs: Built::Broker,
         work: Box::new(work),
@@ -257,6 +288,7 @@ fn conformance_part(name: &'static str, port_offset: u16, is_full: bool) -> Step
         command.args(["--only", name, "--port-offset", &port_offset.to_string()]);
         shell::run(command.args((!is_full).then_some("--quick")))
     });
+    let part = Step { is_quick: QUICK_PARTS.contains(&name), ..part };
     part.needing(if is_full { Built::Packages } else { Built::Broker })
 }
 
@@ -313,7 +345,25 @@ mod tests {
         let (usual, full) = (stages(false, &[]), stages(true, &[]));
         let all: BTreeSet<_> = names(&full).into_iter().collect();
         assert_eq!(all.len(), names(&full).len());
-        assert!(names(&usual).iter().all(|name| all.contains(name)));
+        assert!(names(&usual).iter().all(|name| all.contains(name) || name.starts_with("faults: ")));
+        assert!(all.contains("faults"));
+    }
+
+    #[test]
+    fn the_first_level_builds_no_release() {
+        let quick = select(stages(false, &[]), |step| step.is_quick);
+        let names = names(&quick);
+        assert!(names.contains(&"compatibility") && names.contains(&"build and lint the tests"), "{names:?}");
+        assert!(!names.contains(&"build the last release") && !names.contains(&"rolling upgrade"), "{names:?}");
+    }
+
+    #[test]
+    fn a_step_with_inputs_does_not_run_the_broker_and_its_inputs_exist() {
+        let root = crate::paths::root().unwrap();
+        for step in stages(true, &[]).iter().flatten().flatten().filter(|step| !step.inputs.is_empty()) {
+            assert!(step.needs < Built::Broker, "{}", step.name);
+            assert!(step.inputs.iter().all(|path| root.join(path).exists()), "{}", step.name);
+        }
     }
 
     #[test]

@@ -32,7 +32,8 @@ pub(super) fn render(outcomes: &[Outcome], planned: usize, elapsed: Duration) ->
     lines.push(format!("\n{}\n", table(outcomes)));
     let earlier = outcomes.iter().filter(|outcome| outcome.is_from_earlier_run).count();
     if earlier > 0 {
-        lines.push(format!("{EARLIER} passed for this tree in an earlier run: {earlier}; --fresh runs them again"));
+        lines
+            .push(format!("{EARLIER} passed for the same files in an earlier run: {earlier}; --fresh runs them again"));
     }
     let now = outcomes.iter().filter(|outcome| !outcome.is_from_earlier_run);
     let cpu_seconds = now.filter_map(|outcome| outcome.tally.cpu_seconds).reduce(|sum, seconds| sum + seconds);

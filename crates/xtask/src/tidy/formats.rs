@@ -20,14 +20,15 @@ const EXEMPT: [&str; 10] = [
     "crates/xtask/",
 ];
 
-/// Matches a format or level that is given by its number, and a comparison of such a number.
+/// Matches a format or level that is given by its number, and a comparison of such a number. Zero is no data format: it is
+/// compared with the formats of messages.
 static NUMBERED: LazyLock<Regex> = LazyLock::new(|| {
     let value = r"\b\w*(?:data_format|DATA_FORMAT|feature_level|FEATURE_LEVEL|_LEVEL)(?:\(\)|\x22\])?";
     let patterns = [
         r"DataFormat::V\d|Level::new\(\d".to_owned(),
         // Names such as `has_format_4`, `AdoptFormat4` or the flag `data_format_4`.
         r"(?i-u:format|level)_\d|Format\d\b".to_owned(),
-        format!(r"(?:{value}|\b(?:format|level|features)(?:\(\))?|\.number\(\)) (?:[=!<>]=|[<>]) \d"),
+        format!(r"(?:{value}|\b(?:format|level|features)(?:\(\))?|\.number\(\)) (?:[=!<>]=|[<>]) [1-9]"),
         format!(r"{value}(?:\.number\(\))? [<>]=? | [<>]=? [\w.()]*{value}"),
         r"(?:format|level|LATEST|OWN)(?:\(\))?\.number\(\) (?:[=!<>]=|[<>]) ".to_owned(),
     ];
@@ -53,10 +54,10 @@ pub(super) fn check(source: &Source) -> Vec<String> {
     findings
 }
 
-/// Returns whether a line has a name with a number that must stay: a stored command, or a deprecated item, which the compiler
-/// keeps from being used.
+/// Returns whether a line has a name with a number that must stay: a stored command, the description of a flag, or a
+/// deprecated item, which the compiler keeps from being used.
 fn is_released_name(line: &str) -> bool {
-    ["AdoptFormat4", "fn mark_format_4", "without_format_4", "pub use released::"]
+    ["AdoptFormat4", "Another name for data_format_3", "fn mark_format_4", "without_format_4", "pub use released::"]
         .iter()
         .any(|name| line.contains(name))
 }
