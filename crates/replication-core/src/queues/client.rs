@@ -55,6 +55,7 @@ pub(crate) enum Encoding {
     TargetSets,
 }
 
+/// This node's client of one group: it numbers chunks, sends them to the leader, and repeats what is unanswered.
 pub struct GroupClient {
     group: GroupId,
     node: NodeId,

@@ -101,6 +101,7 @@ impl Router {
         }))
     }
 
+    /// Returns the clients of all groups to which this node has sent anything.
     pub fn clients(&self) -> BTreeMap<GroupId, Arc<GroupClient>> {
         self.clients.read().clone()
     }

@@ -35,6 +35,7 @@ use crate::{
 /// partition takes longer than this to time out a link, and with it the node's consumers.
 const HANDOVER_GRACE: Duration = Duration::from_secs(1);
 
+/// Applies a group's committed entries to its machine, as openraft's state machine.
 #[derive(Debug)]
 pub struct StateMachine<M> {
     group: GroupId,
