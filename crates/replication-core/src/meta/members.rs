@@ -50,7 +50,8 @@ impl OwnState {
 
 impl Members {
     /// Takes the members from the founding record, before anything is known of the metadata.
-    pub(crate) fn new(node: NodeId, founded: Cluster) -> Self {
+    /// Begins with the members of the founding.
+    pub fn new(node: NodeId, founded: Cluster) -> Self {
         let leaders = founded.leaders();
         let table = Table { cluster: founded, is_recorded: false, leaders };
         Members { node, table: RwLock::new(table), shut_out: RwLock::default(), version: watch::Sender::new(0) }

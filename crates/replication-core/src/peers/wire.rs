@@ -45,7 +45,8 @@ pub(crate) fn vote_from(vote: Option<p::Vote>) -> Result<Vote, DecodeError> {
     Ok(if vote.committed { Vote::new_committed(vote.term, vote.node) } else { Vote::new(vote.term, vote.node) })
 }
 
-pub(crate) fn log_id(id: &LogId) -> p::LogId {
+/// Converts a log id to its form on the wire.
+pub fn log_id(id: &LogId) -> p::LogId {
     p::LogId { term: id.leader_id.term, node: id.leader_id.node_id, index: id.index }
 }
 
