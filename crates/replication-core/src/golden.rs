@@ -142,7 +142,7 @@ fn messages_between_nodes_are_written_and_read_as_ever() {
     let answered = crate::peers::answers::Answered {
         boot: 9,
         seq: 3,
-        result: crate::peers::answers::AnswerResult::Applied(vec![crate::Answer::Reply(done()); 2]),
+        result: crate::peers::answers::AnswerResult::Applied(vec![crate::api::Answer::Reply(done()); 2]),
     };
     let replies = wire::replies(GroupId(4), vec![answered]);
     let kept = golden("replies.bin", &replies.encode_to_vec());

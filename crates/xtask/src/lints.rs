@@ -92,7 +92,7 @@ pub fn check(root: &Path) -> Result<()> {
     ensure!(cargo::has_clippy(), "clippy is not installed: rustup component add clippy");
     // Warnings are not denied, so that one run shows them all. Cargo repeats those of crates that it does not rebuild.
     let mut build = cargo::for_tests(root, "build")?;
-    build.args(["--all-targets", "--color", "never"]).stderr(Stdio::piped());
+    build.args(["--all-targets", "--keep-going", "--color", "never"]).stderr(Stdio::piped());
     let mut build = build.spawn().context("cannot start cargo")?;
     let mut has_warnings = false;
     for line in BufReader::new(build.stderr.take().context("cargo has no output")?).lines() {

@@ -50,7 +50,6 @@ impl OwnState {
 
 impl Members {
     /// Takes the members from the founding record, before anything is known of the metadata.
-    /// Begins with the members of the founding.
     pub fn new(node: NodeId, founded: Cluster) -> Self {
         let leaders = founded.leaders();
         let table = Table { cluster: founded, is_recorded: false, leaders };

@@ -69,7 +69,7 @@ impl Asking {
         drop(self.dispatch.set(dispatch));
     }
 
-    /// See [`PeerAsk::request`](crate::PeerAsk::request).
+    /// See [`PeerAsk::request`](crate::api::PeerAsk::request).
     pub async fn request(&self, node: NodeId, request: PeerRequest, limit: Duration) -> Result<Bytes, AskError> {
         if node == self.peers.local().node || self.liveness.understands(node, Capability::TypedRequests) {
             return self.ask(node, Question::Typed(request), limit).await;

@@ -49,7 +49,8 @@ pub(crate) const DRIFT_MAX: Duration = Duration::from_secs(1);
 /// How far a replica is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaReport {
-    pub(crate) durable: Position,
+    /// What the replica has on its disk.
+    pub durable: Position,
     /// Index of the last entry that it has applied.
     pub applied: u64,
     /// Its last entry, durable or not.

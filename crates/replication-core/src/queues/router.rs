@@ -121,7 +121,7 @@ impl Router {
         self.changes.subscribe()
     }
 
-    /// Does as [`Groups::submit`](crate::Groups::submit), always through the log.
+    /// Does as [`Groups::submit`](crate::api::Groups::submit), always through the log.
     pub(crate) fn submit(&self, address: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
         if address.local_node().is_some() {
             return self.client(address).submit(self.encoding(&commands), session, token, commands, blob);

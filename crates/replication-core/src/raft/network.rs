@@ -291,7 +291,8 @@ mod tests {
     #[tokio::test]
     async fn a_stream_to_a_node_that_is_no_member_any_more_is_not_begun_again_at_once() {
         let network = Environment::default().network;
-        let local = Local { cluster_id: bytes::Bytes::new(), node: NodeId(1), boot: 1, hold: crate::Hold::None };
+        let local =
+            Local { cluster_id: bytes::Bytes::new(), node: NodeId(1), boot: 1, hold: crate::config::Hold::None };
         let live = snapshot::Live { indexes: Arc::new(Vec::new), bodies: crate::bodies::tests::replica().1 };
         let peers = Arc::new(Peers::new(network, local, Vec::new()));
         let factory = Factory {

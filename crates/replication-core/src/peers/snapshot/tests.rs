@@ -18,7 +18,7 @@ use storage::{
 
 use super::*;
 use crate::{
-    BoxFuture,
+    api::BoxFuture,
     log_codec::log_id,
     peers::{MESSAGE_BYTES_MAX, Port},
     raft_types::{SnapshotMeta, StoredMembership},

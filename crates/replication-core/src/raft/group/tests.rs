@@ -74,11 +74,11 @@ fn context_with(store: Arc<SimStore>, peers: Vec<PeerAddress>) -> Context {
         address: None,
         shards: 1,
         timers: Timers::default(),
-        scrub: crate::Scrub::default(),
+        scrub: crate::config::Scrub::default(),
         checkpoints: Checkpoints::default(),
         environment: Environment::default(),
     };
-    let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1, hold: crate::Hold::None };
+    let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1, hold: crate::config::Hold::None };
     let peers = Peers::new(Arc::clone(&config.environment.network), local, peers);
     Context {
         node: NODE,
