@@ -31,7 +31,8 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 60] = [
+const TARGETS: [&str; 62] = [
+    "allocator",
     "amqp091_client",
     "amqp10_client",
     "amqp10_codec",
@@ -46,6 +47,7 @@ const TARGETS: [&str; 60] = [
     "axum",
     "broker",
     "broker_core",
+    "capabilities",
     "certs",
     "ctl",
     "filter",

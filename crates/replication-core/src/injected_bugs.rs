@@ -46,8 +46,9 @@ pub fn hand_over_stale_state() -> bool {
 }
 
 /// Returns `false`: this build does not contain the bug.
+/// Returns false: this build has no injected bugs.
 #[cfg(not(feature = "injected-bugs"))]
-pub(crate) const fn hand_over_stale_state() -> bool {
+pub const fn hand_over_stale_state() -> bool {
     false
 }
 
@@ -78,7 +79,8 @@ pub fn abort_without_asking() -> bool {
 }
 
 /// Returns `false`: this build does not contain the bug.
+/// Returns false: this build has no injected bugs.
 #[cfg(not(feature = "injected-bugs"))]
-pub(crate) const fn abort_without_asking() -> bool {
+pub const fn abort_without_asking() -> bool {
     false
 }
