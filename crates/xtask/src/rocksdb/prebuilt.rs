@@ -1,8 +1,10 @@
-//! Makes a shared library out of conda-forge's build of RocksDB, which takes seconds instead of a quarter of an hour.
+//! Installs conda-forge's build of RocksDB, which takes seconds instead of a quarter of an hour.
 //!
-//! That build has no hardware CRC32C, which doubles the CPU time of a write. So its archive is linked again, with that one
-//! file compiled here. The result names itself and its dependencies by absolute paths: programs that are linked with it
-//! need no further flags, and run only on this machine.
+//! That build has no hardware CRC32C, which doubles the CPU time of a write. So programs load it through a small library
+//! with that one file, whose functions take precedence. They are linked with a stub that has RocksDB's C functions and
+//! the absolute path of the small library as its name. So they need no further flags, and run only on this machine.
+//!
+//! Do not link the package's archive instead: GNU ld 2.40 silently turns some `push` instructions of its objects into calls.
 
 use std::{
     env, fs,
@@ -16,8 +18,10 @@ use serde::Deserialize;
 use super::pieces;
 use crate::shell;
 
-/// The file name of the result.
+/// The file name of the stub.
 pub(super) const LIBRARY: &str = "librocksdb.so";
+/// The file name of the library with the checksum.
+const LOADER: &str = "librocksdb-crc32c.so";
 /// The programs that can install conda packages, in order of preference.
 const TOOLS: [&str; 3] = ["micromamba", "mamba", "conda"];
 
@@ -75,9 +79,15 @@ const PACKAGES: [Package; 7] = [
     },
 ];
 
-/// A program that exits with 0 if the library can be loaded and has the fast checksum.
-const PROBE: &str = r#"#include "util/crc32c.h"
-int main() { return rocksdb::crc32c::IsFastCrc32Supported().rfind("Supported", 0) == 0 ? 0 : 1; }
+/// A program that exits with 0 if RocksDB can be loaded, and its calls reach the fast checksum.
+const PROBE: &str = r#"#include <dlfcn.h>
+#include <string.h>
+#include "rocksdb/c.h"
+int main() {
+    Dl_info found;
+    void *extend = dlsym(RTLD_DEFAULT, "_ZN7rocksdb6crc32c6ExtendEjPKcm");
+    return rocksdb_options_create() && dladdr(extend, &found) && strstr(found.dli_fname, "-crc32c.so") ? 0 : 1;
+}
 "#;
 
 /// Returns the conda tool on `PATH`, if the packages fit this machine and this version of librocksdb-sys.
@@ -94,7 +104,7 @@ pub(super) fn tool(version: &str) -> Option<PathBuf> {
 /// When a package is unavailable or has another hash, or the library does not work here. `folder` is then removed.
 pub(super) fn build(root: &Path, tool: &Path, folder: &Path, work: &Path) -> Result<()> {
     let prefix = folder.join("conda");
-    let result = install(tool, &prefix).and_then(|()| relink(root, &prefix.join("lib"), folder, work));
+    let result = install(tool, &prefix).and_then(|()| link(root, &prefix.join("lib"), folder, work));
     if result.is_err() && folder.exists() {
         fs::remove_dir_all(folder).with_context(|| format!("cannot remove {}", folder.display()))?;
     }
@@ -127,34 +137,38 @@ fn check_hash(prefix: &Path, package: &Package) -> Result<()> {
     Ok(())
 }
 
-fn relink(root: &Path, libraries: &Path, folder: &Path, work: &Path) -> Result<()> {
+fn link(root: &Path, libraries: &Path, folder: &Path, work: &Path) -> Result<()> {
     let sources = pieces::Sources::find(root, env::consts::ARCH)?;
-    // Named as the archive's member that it replaces.
-    let checksum = work.join("crc32c.cc.o");
-    shell::quiet(sources.compiler().args(["-c", "rocksdb/util/crc32c.cc", "-o"]).arg(&checksum))?;
-    let archive = libraries.join(super::LIBRARY);
-    let patched = work.join("patched.a");
-    fs::copy(&archive, &patched).with_context(|| format!("cannot copy {}", archive.display()))?;
-    shell::quiet(Command::new("ar").arg("r").arg(&patched).arg(&checksum))?;
-
-    let library = folder.join(LIBRARY);
-    let unchecked = folder.join("unchecked.so");
-    let mut linker = sources.compiler();
-    linker.args(["-shared", "-Wl,-Bsymbolic", "-o"]).arg(&unchecked);
-    linker.args(["-Xlinker", "-soname", "-Xlinker"]).arg(&library);
-    linker.args(["-Xlinker", "-rpath", "-Xlinker"]).arg(libraries);
-    linker.arg("-Wl,--whole-archive").arg(&patched).arg("-Wl,--no-whole-archive");
-    linker.arg("-L").arg(libraries).args(["-lgflags", "-llz4", "-lsnappy", "-l:libz.so.1", "-lzstd"]);
-    shell::quiet(&mut linker)?;
-
-    let (text, probe) = (work.join("probe.cc"), work.join("probe"));
-    fs::write(&text, PROBE).with_context(|| format!("cannot write {}", text.display()))?;
+    let rocksdb = libraries.join("librocksdb.so");
+    let loader = folder.join(LOADER);
     let mut compiler = sources.compiler();
-    compiler.arg(&text).arg(&unchecked).arg("-L").arg(libraries).arg("-o").arg(&probe);
+    compiler.args(["-shared", "rocksdb/util/crc32c.cc", "-Wl,--no-as-needed"]).arg(&rocksdb).arg("-o").arg(&loader);
     shell::quiet(compiler.args(["-Xlinker", "-rpath", "-Xlinker"]).arg(libraries))?;
-    // The library gets its name last, since other builds take the file for proof that it works.
-    shell::quiet(Command::new(&probe).env("LD_PRELOAD", &unchecked))?;
-    fs::rename(&unchecked, &library).with_context(|| format!("cannot write {}", library.display()))
+
+    let symbols = shell::capture(Command::new("nm").args(["--dynamic", "--defined-only"]).arg(&rocksdb))?;
+    let stub = work.join(LIBRARY);
+    let mut compiler = sources.compiler();
+    compiler.arg("-shared").arg(write(work, "stub.cc", &stub_source(&symbols))?).arg("-o").arg(&stub);
+    shell::quiet(compiler.args(["-Xlinker", "-soname", "-Xlinker"]).arg(&loader))?;
+
+    let probe = work.join("probe");
+    shell::quiet(sources.compiler().arg(write(work, "probe.cc", PROBE)?).arg(&stub).args(["-ldl", "-o"]).arg(&probe))?;
+    shell::quiet(&mut Command::new(&probe))?;
+    // Other builds take this file for proof that the library works.
+    let library = folder.join(LIBRARY);
+    fs::rename(&stub, &library).with_context(|| format!("cannot write {}", library.display()))
+}
+
+/// Defines the C functions in the output of `nm`, without bodies.
+fn stub_source(symbols: &str) -> String {
+    let names = symbols.lines().filter_map(|line| Some(line.split_once(" T ")?.1));
+    names.filter(|name| name.starts_with("rocksdb_")).map(|name| format!("extern \"C\" void {name}() {{}}\n")).collect()
+}
+
+fn write(folder: &Path, name: &str, text: &str) -> Result<PathBuf> {
+    let file = folder.join(name);
+    fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
+    Ok(file)
 }
 
 #[cfg(test)]
