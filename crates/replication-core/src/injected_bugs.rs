@@ -46,7 +46,6 @@ pub fn hand_over_stale_state() -> bool {
 }
 
 /// Returns `false`: this build does not contain the bug.
-/// Returns false: this build has no injected bugs.
 #[cfg(not(feature = "injected-bugs"))]
 pub const fn hand_over_stale_state() -> bool {
     false
@@ -79,7 +78,6 @@ pub fn abort_without_asking() -> bool {
 }
 
 /// Returns `false`: this build does not contain the bug.
-/// Returns false: this build has no injected bugs.
 #[cfg(not(feature = "injected-bugs"))]
 pub const fn abort_without_asking() -> bool {
     false

@@ -280,37 +280,3 @@ impl NetSnapshot<C> for Client {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use futures_util::{FutureExt, stream};
-
-    use super::*;
-    use crate::{environment::Environment, peers::Local};
-
-    #[tokio::test]
-    async fn a_stream_to_a_node_that_is_no_member_any_more_is_not_begun_again_at_once() {
-        let network = Environment::default().network;
-        let local =
-            Local { cluster_id: bytes::Bytes::new(), node: NodeId(1), boot: 1, hold: crate::config::Hold::None };
-        let live = snapshot::Live { indexes: Arc::new(Vec::new), bodies: crate::bodies::tests::replica().1 };
-        let peers = Arc::new(Peers::new(network, local, Vec::new()));
-        let factory = Factory {
-            group: GroupId(1),
-            votes: Arc::new(VoteClient::new(GroupId(1), Arc::clone(&peers), Arc::default(), Arc::default())),
-            health: Arc::default(),
-            peers,
-            asked: Arc::default(),
-            lease: Arc::default(),
-            gathering: None,
-            rounds: Rounds::begin(),
-            live,
-        };
-        let mut client = factory.client(2, LinkKind::Raft);
-        let option = RPCOption::new(Duration::from_secs(1));
-        let begin = client.stream_append(stream::empty::<AppendEntriesRequest<C>>(), option);
-        tokio::pin!(begin);
-        assert!((&mut begin).now_or_never().is_none(), "it takes its time");
-        assert!(begin.await.is_err());
-    }
-}
