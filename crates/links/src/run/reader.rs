@@ -151,7 +151,9 @@ impl Reader {
         progress.stream = local.or(progress.stream);
         let hash = if let Some(StreamIdentity::LastMessage(hash)) = progress.stream { Some(hash) } else { None };
         let last = progress.next_offset.and_then(|next| next.checked_sub(1));
-        self.check = last.filter(|_| self.may_be_remote_stream(link)).map(|last| Check::new(approach, last, hash));
+        self.check = last
+            .filter(|_| self.may_be_remote_stream(link))
+            .map(|last| Check::new(approach, last, hash, self.source.length));
     }
 
     /// Hashes a message as it has come, together with the id of its cluster, if it may be from a remote stream.
