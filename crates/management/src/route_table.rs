@@ -58,6 +58,10 @@ pub(crate) struct Rule {
     /// Whether the names in the path are bytes rather than text, which decides how a malformed one is refused.
     pub(crate) has_binary_names: bool,
     pub(crate) body_bytes_max: usize,
+    /// The conditions that the handler of a change reads from the query. Others are refused.
+    pub(crate) query_conditions: &'static [&'static str],
+    /// The same for the fields of the body.
+    pub(crate) body_conditions: &'static [&'static str],
 }
 
 /// Wraps the handler of a path in the layers that enforce its rule.
@@ -135,6 +139,8 @@ impl Routes {
             admits_missing_vhost: false,
             has_binary_names: self.has_binary_names,
             body_bytes_max: REQUEST_BODY_BYTES_MAX,
+            query_conditions: &[],
+            body_conditions: &[],
         };
         self.entries.push(Entry { route, rule, handler });
         self
@@ -149,6 +155,18 @@ impl Routes {
     /// Lets an administrator use the last route with a virtual host that does not exist.
     pub(crate) fn or_missing_vhost(mut self) -> Self {
         self.entries.last_mut().expect("a route was added").rule.admits_missing_vhost = true;
+        self
+    }
+
+    /// Names the conditions that the last route reads from its query.
+    pub(crate) fn with_query_conditions(mut self, names: &'static [&'static str]) -> Self {
+        self.entries.last_mut().expect("a route was added").rule.query_conditions = names;
+        self
+    }
+
+    /// Names the conditions that the last route reads from its body.
+    pub(crate) fn with_body_conditions(mut self, names: &'static [&'static str]) -> Self {
+        self.entries.last_mut().expect("a route was added").rule.body_conditions = names;
         self
     }
 

@@ -11,6 +11,7 @@ use types::ShortStr;
 use super::{
     body::{Body, LenientBool},
     caller::Caller,
+    conditions::Flag,
     path::{Names, exchange as named},
     rights::refused,
 };
@@ -39,8 +40,8 @@ pub(crate) struct New {
 
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct Unless {
-    #[serde(rename = "if-unused")]
-    if_unused: Option<String>,
+    #[serde(rename = "if-unused", default)]
+    if_unused: Flag,
 }
 
 /// Returns the routes of this file.
@@ -55,6 +56,7 @@ pub(super) fn routes() -> Routes {
         .get(Vhost, "Shows an exchange; the default exchange is `amq.default`", one)
         .put(Permitted, "Declares an exchange", put)
         .delete(Permitted, "Deletes an exchange; with `?if-unused=true`, only if it has no bindings", delete)
+        .with_query_conditions(&["if-unused"])
 }
 
 async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
@@ -109,7 +111,7 @@ async fn delete(
     Names([vhost, name]): Names<2>,
     Query(unless): Query<Unless>,
 ) -> Outcome {
-    let delete = DeleteExchange { vhost, name: named(name), if_unused: unless.if_unused.as_deref() == Some("true") };
+    let delete = DeleteExchange { vhost, name: named(name), if_unused: unless.if_unused.0 };
     caller.may(&app, Access::Configure, Kind::Exchange, (&delete.vhost, &delete.name)).await?;
     gone(&app.broker.change(Command::DeleteExchange(delete)).await.map_err(refused)?)
 }

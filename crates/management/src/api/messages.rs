@@ -97,18 +97,23 @@ pub(super) fn routes() -> Routes {
         .with_bodies_of(PUBLISH_BYTES_MAX)
         .at("/queues/{vhost}/{name}/get")
         .post(Permitted, "Gets messages from a queue, and removes or requeues them", get)
+        .with_body_conditions(&["count"])
         .at("/quorate/queues/{vhost}/{name}/messages")
         .get(Permitted, "Browses a queue's messages without changing them: `?from=POSITION&count=N`", look)
         .at("/quorate/queues/{vhost}/{name}/move")
         .post(Permitted, "Moves messages to another queue without losing any", move_on)
+        .with_body_conditions(&["count"])
         .at("/quorate/queues/{vhost}/{name}/messages/search")
         .get(Permitted, "Searches ready and delayed messages: `?selector=TEXT&cursor=NEXT&count=N`", search::list)
         .at("/quorate/queues/{vhost}/{name}/messages/delete")
         .post(Permitted, "Deletes the messages that match a selector", change::delete)
+        .with_body_conditions(change::CONDITIONS)
         .at("/quorate/queues/{vhost}/{name}/messages/move")
         .post(Permitted, "Moves the messages that match a selector to another queue", change::move_to)
+        .with_body_conditions(change::CONDITIONS)
         .at("/quorate/queues/{vhost}/{name}/messages/return")
         .post(Permitted, "Returns dead letters to the queues that they came from", change::return_to_origin)
+        .with_body_conditions(change::CONDITIONS)
 }
 
 async fn publish(

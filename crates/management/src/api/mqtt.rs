@@ -29,6 +29,7 @@ pub(super) fn routes() -> Routes {
         .at("/quorate/mqtt/{vhost}/retained")
         .get(Permitted, "Lists retained messages; takes `filter`, `truncate`, `limit` and `after`", retained::list)
         .delete(Permitted, "Deletes the retained messages that match `filter`", retained::delete)
+        .with_query_conditions(&["filter"])
 }
 
 fn page_limit(requested: Option<usize>) -> Result<usize, Failure> {

@@ -26,6 +26,7 @@ use super::{
     audit::with_detail,
     body::{Body, LenientBool},
     caller::Caller,
+    conditions::Flag,
     path::Names,
     rights::refused,
     warnings::with_warnings,
@@ -54,10 +55,10 @@ pub(crate) struct New {
 
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct Unless {
-    #[serde(rename = "if-unused")]
-    if_unused: Option<String>,
-    #[serde(rename = "if-empty")]
-    if_empty: Option<String>,
+    #[serde(rename = "if-unused", default)]
+    if_unused: Flag,
+    #[serde(rename = "if-empty", default)]
+    if_empty: Flag,
 }
 
 #[derive(Debug, Deserialize)]
@@ -80,6 +81,7 @@ pub(super) fn routes() -> Routes {
         .get(Vhost, "Shows a queue", one)
         .put(Permitted, "Declares a queue", put)
         .delete(Permitted, "Deletes a queue; `?if-unused=true` and `?if-empty=true` set conditions", delete)
+        .with_query_conditions(&["if-unused", "if-empty"])
         .at("/queues/{vhost}/{name}/contents")
         .delete(Permitted, "Purges a queue's ready messages", purge)
         .at("/queues/{vhost}/{name}/pause")
@@ -169,8 +171,7 @@ async fn delete(
     Query(unless): Query<Unless>,
 ) -> Outcome {
     let queue = find(&app, &caller, Access::Configure, &names).await?;
-    let is_true = |condition: Option<String>| condition.as_deref() == Some("true");
-    app.broker.delete_queue(queue, is_true(unless.if_unused), is_true(unless.if_empty)).await?;
+    app.broker.delete_queue(queue, unless.if_unused.0, unless.if_empty.0).await?;
     warn_of_state_queue(&names, "the MQTT session state, wills and retained messages of the virtual host were deleted")
 }
 

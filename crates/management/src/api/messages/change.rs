@@ -26,6 +26,9 @@ use crate::{
 /// The part of a selector that the audit log has. Unit: bytes.
 const LOGGED_SELECTOR: usize = 500;
 
+/// The fields of an [`Order`] that limit it.
+pub(super) const CONDITIONS: &[&str] = &["selector", "id", "cursor", "count", "dry_run"];
+
 /// A misspelt `selector` or `dry_run` must not change all messages, so unknown fields are refused.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
