@@ -12,7 +12,7 @@ pub struct Counters(pub Map<String, Value>);
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MessageCounts {
-    /// Ready and unacknowledged messages.
+    /// The messages in all states, including delayed ones and dead letters that have not reached their targets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub messages: Option<u64>,
     /// Messages that wait for a consumer.

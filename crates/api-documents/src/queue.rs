@@ -123,6 +123,12 @@ pub struct QueueStatistics {
     pub messages_ready_ram: u64,
     /// Those of them that are unacknowledged.
     pub messages_unacknowledged_ram: u64,
+    /// Messages that wait for their delay or their next attempt, or whose bodies are lost.
+    #[serde(default)]
+    pub messages_delayed: u64,
+    /// Their size.
+    #[serde(default)]
+    pub message_bytes_delayed: u64,
     /// Dead letters that have not reached their targets.
     pub messages_dlx: u64,
     /// Their size.

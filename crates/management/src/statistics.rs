@@ -19,7 +19,7 @@ mod show;
 mod sources;
 mod state;
 mod subscriptions;
-mod tracked;
+pub(crate) mod tracked;
 mod usage;
 mod utilisation;
 
@@ -156,8 +156,7 @@ impl Statistics {
     pub(crate) fn load_of_queue(&self, queue: QueueId) -> Load {
         let state = self.state.read();
         let (levels, rate) = state.queues.get(&queue).map(|entry| (entry.levels, entry.rate)).unwrap_or_default();
-        let bytes = levels.ready_bytes + levels.unacked_bytes + levels.dead_letter_bytes;
-        Load { queues: 1, message_rate: rate.per_second(), bytes }
+        Load { queues: 1, message_rate: rate.per_second(), bytes: levels.bytes() }
     }
 
     /// Returns the offsets that a stream retained at the last count; `None` if it has never had a message or consumer.
@@ -220,8 +219,8 @@ impl Statistics {
             return;
         }
         merge(view, json!(show::depths(&at, ranges.lengths)));
-        let ready = at.tracked.now[tracked::READY].saturating_sub(state.retained.get(vhost).copied().unwrap_or(0));
-        view["backlog"] = json!(backlog(ready, at.tracked.now[tracked::UNACKED]));
+        let retained = state.retained.get(vhost).copied().unwrap_or(0);
+        view["backlog"] = json!(backlog(tracked::Messages::of(&at.tracked.now).without_retained(retained)));
     }
 
     /// Returns what the overview says of messages: `message_stats`, `queue_totals`, `backlog` and `churn_rates`.
@@ -290,6 +289,6 @@ impl Statistics {
 }
 
 /// Returns the field `backlog` of a queue or vhost: its messages without those that streams retain.
-pub(crate) fn backlog(ready: u64, unacked: u64) -> MessageCounts {
-    MessageCounts { messages: Some(ready + unacked), messages_ready: Some(ready), ..MessageCounts::default() }
+pub(crate) fn backlog(waiting: tracked::Messages) -> MessageCounts {
+    MessageCounts { messages: Some(waiting.total()), messages_ready: Some(waiting.ready), ..MessageCounts::default() }
 }

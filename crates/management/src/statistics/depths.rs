@@ -15,6 +15,10 @@ pub(crate) struct Depth {
     pub(crate) ready_bytes: u64,
     pub(crate) unacked: u64,
     pub(crate) unacked_bytes: u64,
+    pub(crate) delayed: u64,
+    /// The messages in all states.
+    pub(crate) total: u64,
+    pub(crate) total_bytes: u64,
     pub(crate) consumers: u64,
     /// Messages that outlive a restart.
     pub(crate) persistent: u64,
@@ -40,14 +44,19 @@ impl Depth {
     /// Makes the figures of one queue.
     pub(crate) fn of(group: GroupId, stats: &QueueStats) -> Self {
         let is_persistent = u64::from(group.local_node().is_none());
+        let levels = Levels::from(stats);
+        let total = levels.messages().total();
         Depth {
             ready: stats.ready,
             ready_bytes: stats.ready_bytes,
             unacked: stats.unacked,
             unacked_bytes: stats.unacked_bytes,
             consumers: stats.consumers.into(),
-            persistent: (stats.ready + stats.unacked) * is_persistent,
-            persistent_bytes: (stats.ready_bytes + stats.unacked_bytes) * is_persistent,
+            delayed: stats.delayed,
+            total,
+            total_bytes: levels.bytes(),
+            persistent: total * is_persistent,
+            persistent_bytes: levels.bytes() * is_persistent,
             ..Depth::default()
         }
     }
@@ -57,6 +66,9 @@ impl Depth {
         self.ready_bytes += other.ready_bytes;
         self.unacked += other.unacked;
         self.unacked_bytes += other.unacked_bytes;
+        self.delayed += other.delayed;
+        self.total += other.total;
+        self.total_bytes += other.total_bytes;
         self.consumers += other.consumers;
         self.persistent += other.persistent;
         self.persistent_bytes += other.persistent_bytes;

@@ -8,6 +8,8 @@ use queue::QueueStats;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::tracked::Messages;
+
 /// The answer of a node. Fields that an older version lacks read as nothing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -58,6 +60,11 @@ pub(crate) struct Levels {
     pub(crate) dead_letters: u64,
     #[serde(rename = "l", default)]
     pub(crate) dead_letter_bytes: u64,
+    /// Messages that may not be delivered yet.
+    #[serde(rename = "w", default)]
+    pub(crate) delayed: u64,
+    #[serde(rename = "wb", default)]
+    pub(crate) delayed_bytes: u64,
     /// The memory of a replica; zero if it was not measured. Unit: bytes.
     #[serde(rename = "m", default)]
     pub(crate) memory: u64,
@@ -70,6 +77,16 @@ pub(crate) struct Levels {
 }
 
 impl Levels {
+    /// Returns the number of messages in each state.
+    pub(crate) fn messages(&self) -> Messages {
+        Messages { ready: self.ready, unacked: self.unacked, set_aside: self.delayed + self.dead_letters }
+    }
+
+    /// Returns the size of the messages in all states.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.ready_bytes + self.unacked_bytes + self.delayed_bytes + self.dead_letter_bytes
+    }
+
     /// Returns the age of the oldest message. Unit: seconds.
     pub(crate) fn head_age(&self) -> Option<u64> {
         let arrival = self.head_arrival.filter(|_| self.ready + self.unacked > 0)?;
@@ -102,6 +119,8 @@ impl From<&QueueStats> for Levels {
             enqueued: stats.enqueued,
             dead_letters: stats.dead_letters.waiting,
             dead_letter_bytes: stats.dead_letters.waiting_bytes,
+            delayed: stats.delayed,
+            delayed_bytes: stats.delayed_bytes,
             memory: 0,
             head_timestamp: None,
             head_arrival: None,

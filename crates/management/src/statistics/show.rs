@@ -14,7 +14,7 @@ use super::{
     TICK_S,
     news::Levels,
     ranges::Range,
-    tracked::{READY, Tracked, UNACKED, Values, values},
+    tracked::{Messages, READY, SET_ASIDE, Tracked, UNACKED, Values, values},
 };
 
 /// A field's name, and the places of the figures whose sum it shows.
@@ -102,8 +102,11 @@ pub(crate) const NODE: &[Field] = &[
     ("io_sync_count", &[12]),
 ];
 
-const DEPTHS: &[Field] =
-    &[("messages", &[READY, UNACKED]), ("messages_ready", &[READY]), ("messages_unacknowledged", &[UNACKED])];
+const DEPTHS: &[Field] = &[
+    ("messages", &[READY, UNACKED, SET_ASIDE]),
+    ("messages_ready", &[READY]),
+    ("messages_unacknowledged", &[UNACKED]),
+];
 
 /// The bytes that came from clients and went to them.
 pub(crate) const TRAFFIC: &[Field] = &[("recv_oct", &[ReceivedBytes.index()]), ("send_oct", &[SentBytes.index()])];
@@ -163,8 +166,9 @@ pub(crate) fn counter(at: &At<'_>, range: Option<Range>, fields: &[Field]) -> Ma
 
 /// Returns `message_stats` of a channel: what its client has done, and what it had done `seconds` ago.
 pub(crate) fn message_stats(now: &Activity, before: &Activity, seconds: u64) -> Map<String, Value> {
+    let none = Messages::default();
     let tracked =
-        Tracked { now: values(now, 0, 0), before: Some(Box::new(values(before, 0, 0))), changed_at: 1, history: None };
+        Tracked { now: values(now, none), before: Some(Box::new(values(before, none))), changed_at: 1, history: None };
     counter(&At { tracked: &tracked, tick: 1, seconds: seconds.max(1) }, None, VHOST)
 }
 
@@ -187,12 +191,12 @@ pub(crate) fn details(rate: f64, samples: Option<&[(u64, u64)]>) -> Value {
 /// Returns the numbers of messages with their details.
 pub(crate) fn depths(at: &At<'_>, range: Option<Range>) -> MessageCounts {
     let details = MessageCounts {
-        messages_details: Some(at.details(&[READY, UNACKED], range)),
+        messages_details: Some(at.details(&[READY, UNACKED, SET_ASIDE], range)),
         messages_ready_details: Some(at.details(&[READY], range)),
         messages_unacknowledged_details: Some(at.details(&[UNACKED], range)),
         ..MessageCounts::default()
     };
-    details.with(at.value(&[READY]), at.value(&[UNACKED]))
+    Messages::of(&at.tracked.now).shown_in(details)
 }
 
 /// Returns what reads the figure of a field from a queue; `None` when no such field is kept here.
@@ -209,7 +213,8 @@ pub(crate) fn figure(path: &[String]) -> Option<impl Fn(&At<'_>, &Levels) -> f64
         "consumers" => Some(|levels| levels.consumers.into()),
         "head_message_age" => Some(|levels| levels.head_age().unwrap_or(0)),
         "memory" => Some(|levels| levels.memory),
-        "message_bytes" => Some(|levels| levels.ready_bytes + levels.unacked_bytes),
+        "message_bytes" => Some(Levels::bytes),
+        "messages_delayed" => Some(|levels| levels.delayed),
         "message_bytes_ready" => Some(|levels| levels.ready_bytes),
         "message_bytes_unacknowledged" => Some(|levels| levels.unacked_bytes),
         _ => None,
@@ -249,7 +254,7 @@ mod tests {
         let values = |acks| {
             let mut activity = Activity::default();
             activity.add(Ack, acks);
-            values(&activity, 3, 1)
+            values(&activity, Messages { ready: 3, unacked: 1, set_aside: 0 })
         };
         Tracked { now: values(now), before: Some(Box::new(values(before))), changed_at: 7, history: None }
     }

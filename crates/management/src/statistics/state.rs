@@ -24,7 +24,7 @@ use super::{
     series::{DAY, HOUR},
     show::{At, NODE},
     sources::{Changed, ExchangeName, Sources},
-    tracked::{Tracked, Values, values},
+    tracked::{Messages, Tracked, Values, values},
     utilisation::Utilisation,
 };
 use crate::json::merge;
@@ -64,7 +64,7 @@ pub(crate) struct State {
     exchanges: HashMap<ExchangeName, Tracked>,
     pub(crate) queues: HashMap<QueueId, QueueEntry>,
     /// Ready and held messages by vhost.
-    depths: BTreeMap<Arc<str>, (u64, u64)>,
+    depths: BTreeMap<Arc<str>, Messages>,
     histories: usize,
     pub(crate) sources: Sources,
     /// This node's view of itself.
@@ -241,8 +241,8 @@ impl State {
         entry.levels_changed_at = tick;
         let vhost = Arc::clone(&entry.vhost);
         let depths = self.depths.entry(vhost).or_default();
-        depths.0 = (depths.0 + levels.ready).saturating_sub(before.ready);
-        depths.1 = (depths.1 + levels.unacked).saturating_sub(before.unacked);
+        depths.add(levels.messages());
+        depths.remove(before.messages());
         changed.queues.insert(queue);
     }
 
@@ -278,8 +278,7 @@ impl State {
                 return true;
             }
             if let Some(depths) = depths.get_mut(&entry.vhost) {
-                depths.0 = depths.0.saturating_sub(entry.levels.ready);
-                depths.1 = depths.1.saturating_sub(entry.levels.unacked);
+                depths.remove(entry.levels.messages());
             }
             sources.forget_queue(*queue);
             false
@@ -305,7 +304,7 @@ impl State {
             let Some(entry) = self.entry(machine, group, *queue) else { continue };
             // The queue itself counts what comes in, whoever published it. A forced recovery restarts that count.
             done.add(Count::Publish, entry.levels.enqueued % stream::GENERATION_SIZE);
-            entry.tracked.update(tick, values(&done, entry.levels.ready, entry.levels.unacked));
+            entry.tracked.update(tick, values(&done, entry.levels.messages()));
         }
     }
 
@@ -314,20 +313,20 @@ impl State {
         let done = self.sources.vhosts();
         let names = done.keys().copied().chain(self.depths.keys().map(|name| &**name));
         let names: BTreeSet<&str> = names.collect();
-        let (mut ready, mut unacked) = (0_u64, 0);
+        let mut all = Messages::default();
         for name in names {
-            let (here, held) = self.depths.get(name).copied().unwrap_or_default();
-            (ready, unacked) = (ready + here, unacked + held);
+            let here = self.depths.get(name).copied().unwrap_or_default();
+            all.add(here);
             let tracked = self.vhosts.entry(name.to_owned()).or_default();
-            tracked.update(tick, values(&done.get(name).copied().unwrap_or_default(), here, held));
+            tracked.update(tick, values(&done.get(name).copied().unwrap_or_default(), here));
         }
-        self.cluster.update(tick, values(&self.sources.total(), ready, unacked));
+        self.cluster.update(tick, values(&self.sources.total(), all));
         self.retained.clear();
         for stream in self.queues.values().filter(|entry| entry.is_stream) {
             *self.retained.entry(Arc::clone(&stream.vhost)).or_default() += stream.levels.ready;
         }
-        let waiting = ready.saturating_sub(self.retained.values().sum());
-        self.backlog.update(tick, values(&Activity::default(), waiting, unacked));
+        let waiting = all.without_retained(self.retained.values().sum());
+        self.backlog.update(tick, values(&Activity::default(), waiting));
         self.churn.update(tick, self.sources.churn());
     }
 
@@ -416,7 +415,7 @@ mod tests {
             };
             state.queues.insert(QueueId(id), entry);
         }
-        state.depths.insert(vhost, (103, 2));
+        state.depths.insert(vhost, Messages { ready: 103, unacked: 2, set_aside: 0 });
         state.add_up(1);
         drop(state);
 

@@ -264,3 +264,36 @@ async fn a_move_between_groups_is_whole_or_undone_when_answers_are_lost() {
         assert_eq!([site.payloads("dead").await.len(), site.payloads("to").await.len()], expected, "{lost_round}");
     }
 }
+
+#[tokio::test]
+async fn a_condition_that_a_route_would_ignore_is_refused() {
+    let site = Site::start().await;
+    declare(&site.server, "to", json!({})).await;
+    site.publish("dead", "kept", json!({})).await;
+    let (queue, none) = ("DELETE /api/queues/%2F/dead", Value::Null);
+    for (request, body, advice) in [
+        (route("delete?dry_run=true"), json!({"selector": "TRUE"}), "pass dry_run in the JSON body"),
+        (route("move?selector=FALSE"), json!({"to": "to"}), "pass selector in the JSON body"),
+        (format!("{queue}?if_empty=true"), none.clone(), "write it as if-empty"),
+        (queue.to_owned(), json!({"ifEmpty": true}), "pass if-empty in the query"),
+        (format!("{queue}/contents?count=0"), none.clone(), "no such condition"),
+        ("DELETE /api/vhosts/%2F".to_owned(), json!({"dry-run": true}), "no such condition"),
+        ("POST /api/quorate/queues/%2F/dead/move".to_owned(), json!({"to": "to", "selector": "FALSE"}), "no such"),
+        (format!("{queue}?if-empty=True"), none.clone(), "not empty"),
+    ] {
+        let (status, answer) = call(&site.server, &request, &body).await;
+        assert!(status == 400 && answer.to_string().contains(advice), "{request}: {status} {answer}");
+    }
+    assert_eq!(site.payloads("dead").await, ["kept"]);
+    site.ok(&format!("{queue}?if-empty=false&_=1"), json!({"vhost": "/", "name": "dead", "mode": "delete"})).await;
+}
+
+#[tokio::test]
+async fn delayed_messages_are_counted() {
+    let site = Site::start().await;
+    site.publish("dead", "now", json!({})).await;
+    site.publish("dead", "later", json!({"x-opt-delivery-time": 9_000_000_000_000_u64})).await;
+    let queue = site.ok("GET /api/queues/%2F/dead", Value::Null).await;
+    let counts = ["messages", "messages_ready", "messages_delayed", "message_bytes"].map(|name| &queue[name]);
+    assert_eq!(counts, [2, 1, 1, 8]);
+}

@@ -78,11 +78,6 @@ pub(super) async fn delete(
     Query(selection): Query<Selection>,
 ) -> Outcome {
     let filter = selection.filter.ok_or_else(|| Failure::bad_request("filter is required; %23 matches all topics"))?;
-    if selection.limit.is_some() || !selection.after.is_empty() {
-        return Err(Failure::bad_request(
-            "limit and after do not apply: all messages that match the filter are deleted",
-        ));
-    }
     let key = binding_key(&filter)?;
     check_topic(&app, &caller, Access::Write, &vhost, &key).await?;
     if caller.administrates().is_err()

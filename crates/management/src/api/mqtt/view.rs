@@ -6,7 +6,7 @@ use mqtt_codec::Options;
 use queue::{ClientInfo, WillInfo};
 use types::{FieldValue, GroupId, QueueId, ShortStr};
 
-use crate::{api::queues::levels, app::App, view::ClusterView};
+use crate::{api::queues::levels, app::App, statistics::Levels, view::ClusterView};
 
 /// The most bindings that are read of one queue. No client can make more, but an operator can.
 const BINDINGS_MAX: usize = 10_000;
@@ -51,8 +51,8 @@ impl<'a> SessionView<'a> {
             expires_at: client.disconnected_at.zip(expiry_ms).map(|(at, ms)| at.plus_ms(ms).0),
             will: client.will.as_ref().map(will),
             queues: queues.iter().map(|queue| queue.name.to_string()).collect(),
-            messages: backlog.as_ref().map(|all| all.iter().map(|one| one.ready + one.unacked).sum()),
-            message_bytes: backlog.map(|all| all.iter().map(|one| one.ready_bytes + one.unacked_bytes).sum()),
+            messages: backlog.as_ref().map(|all| all.iter().map(|one| one.messages().total()).sum()),
+            message_bytes: backlog.map(|all| all.iter().map(Levels::bytes).sum()),
             subscription_count,
             subscriptions: None,
         }

@@ -12,7 +12,7 @@ use crate::{
     app::App,
     fields,
     list::ListQuery,
-    statistics::{EMPTY_QUEUE_BYTES, Levels, TICK_S, backlog},
+    statistics::{EMPTY_QUEUE_BYTES, Levels, TICK_S, backlog, tracked::Messages},
 };
 
 /// How many queues of a list are read from the metadata at once.
@@ -157,26 +157,28 @@ fn finish(app: &App, mut draft: Draft, levels: Option<Levels>, query: &ListQuery
         }
         app.statistics.add_to_queue(draft.queue, &query.ranges, &mut draft.view);
     }
-    draft.view.counts = draft.view.counts.with(levels.ready, levels.unacked);
+    draft.view.counts = levels.messages().shown_in(draft.view.counts);
     draft.view
 }
 
 fn statistics(app: &App, draft: &Draft, levels: &Levels) -> QueueStatistics {
-    let messages = levels.ready + levels.unacked;
-    let bytes = levels.ready_bytes + levels.unacked_bytes;
+    let messages = levels.messages().total();
+    let bytes = levels.bytes();
     let waiting = if draft.is_stream { 0 } else { levels.ready };
     let utilisation = app.statistics.utilisation_of_queue(draft.queue, levels.consumers, waiting);
     let mut statistics = QueueStatistics {
-        backlog: backlog(waiting, levels.unacked),
+        backlog: backlog(Messages { ready: waiting, ..levels.messages() }),
         message_bytes: bytes,
         message_bytes_ready: levels.ready_bytes,
         message_bytes_unacknowledged: levels.unacked_bytes,
+        messages_delayed: levels.delayed,
+        message_bytes_delayed: levels.delayed_bytes,
         messages_dlx: levels.dead_letters,
         message_bytes_dlx: levels.dead_letter_bytes,
         memory: app.view.queue_memory(draft.group, draft.queue).unwrap_or(levels.memory).max(EMPTY_QUEUE_BYTES),
         consumer_utilisation: utilisation,
         consumer_capacity: utilisation,
-        head_message_timestamp: levels.head_timestamp.filter(|_| messages > 0),
+        head_message_timestamp: levels.head_timestamp.filter(|_| levels.ready + levels.unacked > 0),
         head_message_age: levels.head_age(),
         idle_since: idle_since(app, draft.queue),
         ..QueueStatistics::default()

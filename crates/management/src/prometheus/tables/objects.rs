@@ -21,8 +21,13 @@ pub(crate) const QUEUE_DEPTHS: Family<Depth> = Family {
         gauge("rabbitmq_queue_messages_unacked", "Delivered messages not yet acknowledged", |queue| {
             Whole(queue.unacked)
         }),
-        gauge("rabbitmq_queue_messages", "Ready and unacknowledged messages", |queue| {
-            Whole(queue.ready + queue.unacked)
+        gauge(
+            "rabbitmq_queue_messages",
+            "Messages in all states, including delayed ones and waiting dead letters",
+            |queue| Whole(queue.total),
+        ),
+        gauge("quorate_queue_messages_delayed", "Messages that wait for their delay or their next attempt", |queue| {
+            Whole(queue.delayed)
         }),
     ],
 };
@@ -39,9 +44,7 @@ pub(crate) const QUEUES: Family<Depth> = Family {
     name: "queue_metrics",
     labels: QUEUE,
     columns: &[
-        gauge("rabbitmq_queue_messages_bytes", "Size of ready and unacknowledged messages", |queue| {
-            Whole(queue.ready_bytes + queue.unacked_bytes)
-        }),
+        gauge("rabbitmq_queue_messages_bytes", "Size of the messages in all states", |queue| Whole(queue.total_bytes)),
         gauge("rabbitmq_queue_messages_ready_bytes", "Size of ready messages", |q| Whole(q.ready_bytes)),
         gauge("rabbitmq_queue_messages_unacked_bytes", "Size of unacknowledged messages", |queue| {
             Whole(queue.unacked_bytes)

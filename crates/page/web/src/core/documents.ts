@@ -111,6 +111,8 @@ export interface Queue extends Totals {
   consumer_details?: Consumer[];
   head_message_timestamp?: number | null;
   /** In seconds. */
+  messages_delayed?: number;
+  messages_dlx?: number;
   head_message_age?: number | null;
   paused?: boolean;
   idle_since?: string;

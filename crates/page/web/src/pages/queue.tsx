@@ -197,6 +197,8 @@ function Numbers({ queue }: { queue: Document }) {
       : [
           ["Ready", count(queue.messages_ready)],
           ["Unacknowledged", count(queue.messages_unacknowledged)],
+          ...(queue.messages_delayed ? [["Delayed", count(queue.messages_delayed)]] : []),
+          ...(queue.messages_dlx ? [["Dead letters to forward", count(queue.messages_dlx)]] : []),
           ["Oldest message", age(queue.head_message_age)],
         ]),
     ["Size", bytes(queue.message_bytes)],
