@@ -148,7 +148,7 @@ impl State {
         self.follow_queues(machine, &changed);
         for name in changed.exchanges {
             let done = self.sources.exchange(&name);
-            self.exchanges.entry(name).or_default().update(tick, values(&done, 0, 0));
+            self.exchanges.entry(name).or_default().update(tick, values(&done, Messages::default()));
         }
         self.add_up(tick);
         let mut document = own.document;
