@@ -58,7 +58,7 @@ use axum::{extract::DefaultBodyLimit, middleware, routing::MethodRouter};
 use crate::{
     app::App,
     list::columns,
-    route_table::{Access, Routes, Rule},
+    route_table::{Routes, Rule},
 };
 
 /// Returns all routes for administration.
@@ -105,15 +105,15 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// Wraps the handler of a route in its layers. A request passes them in this order: audit log, access, the memory budget
-/// for its body, `conditions`, `columns`. The first and the last two are only for routes under `/api`.
+/// for its body, `conditions`, `columns`. The first and the last are only for routes under `/api`.
 pub(crate) fn with_layers(handler: MethodRouter<App>, path: &str, rule: Rule, app: &Arc<App>) -> MethodRouter<App> {
     let is_api = path.starts_with("/api/");
     let mut handler = handler.route_layer(DefaultBodyLimit::max(rule.body_bytes_max));
     if is_api {
         handler = handler.route_layer(middleware::from_fn(columns::around));
-        if rule.access != Access::Everybody {
-            handler = handler.route_layer(middleware::from_fn_with_state(rule, conditions::around));
-        }
+    }
+    if rule.is_destructive {
+        handler = handler.route_layer(middleware::from_fn_with_state(rule, conditions::around));
     }
     handler = handler.route_layer(middleware::from_fn_with_state((Arc::clone(app), rule), access::around));
     if is_api { handler.route_layer(middleware::from_fn(audit::around)) } else { handler }

@@ -58,7 +58,9 @@ pub(crate) struct Rule {
     /// Whether the names in the path are bytes rather than text, which decides how a malformed one is refused.
     pub(crate) has_binary_names: bool,
     pub(crate) body_bytes_max: usize,
-    /// The conditions that the handler of a change reads from the query. Others are refused.
+    /// Set if the route deletes or overwrites something. It then refuses conditions that it does not read.
+    pub(crate) is_destructive: bool,
+    /// The conditions that such a route reads from the query.
     pub(crate) query_conditions: &'static [&'static str],
     /// The same for the fields of the body.
     pub(crate) body_conditions: &'static [&'static str],
@@ -139,6 +141,7 @@ impl Routes {
             admits_missing_vhost: false,
             has_binary_names: self.has_binary_names,
             body_bytes_max: REQUEST_BODY_BYTES_MAX,
+            is_destructive: method == "DELETE",
             query_conditions: &[],
             body_conditions: &[],
         };
@@ -164,9 +167,11 @@ impl Routes {
         self
     }
 
-    /// Names the conditions that the last route reads from its body.
-    pub(crate) fn with_body_conditions(mut self, names: &'static [&'static str]) -> Self {
-        self.entries.last_mut().expect("a route was added").rule.body_conditions = names;
+    /// Marks the last route as destructive, as each `DELETE` is, and names the conditions that it reads from its body.
+    pub(crate) fn destructive(mut self, conditions: &'static [&'static str]) -> Self {
+        let rule = &mut self.entries.last_mut().expect("a route was added").rule;
+        rule.is_destructive = true;
+        rule.body_conditions = conditions;
         self
     }
 

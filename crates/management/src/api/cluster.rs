@@ -41,6 +41,7 @@ pub(super) fn routes() -> Routes {
             "Runs `drain`, `undrain`, `decommission` or `forget` for a node; `{\"until_restart\": true}` ends a drain at the next restart",
             order,
         )
+        .destructive(&[])
         .at("/cluster/shards")
         .get(Monitoring, "Lists the shard groups with their replica counts and load", shards::list)
         .put(Administrator, "Adds groups until there are `count` with that many `replicas` (3 by default)", shards::grow)

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use axum::{
     body::Body,
     extract::{Query, Request, State},
-    http::Method,
     middleware::Next,
 };
 use serde::{
@@ -40,14 +39,11 @@ impl<'de> Deserialize<'de> for Flag {
 }
 
 pub(super) async fn around(State(rule): State<Rule>, request: Request, next: Next) -> Outcome {
-    if request.method().is_safe() {
-        return Ok(next.run(request).await);
-    }
     let query = Query::<Vec<(String, String)>>::try_from_uri(request.uri());
     let Query(query) = query.map_err(|rejection| Failure::bad_request(rejection.body_text()))?;
     check(query.iter().map(|(name, _)| name), "query", rule.query_conditions, rule.body_conditions)?;
-    // The body of a PUT, and a large one, is a document with fields of its own.
-    if request.method() == Method::PUT || rule.body_bytes_max != REQUEST_BODY_BYTES_MAX {
+    // A large body is a document with fields of its own.
+    if rule.body_bytes_max != REQUEST_BODY_BYTES_MAX {
         return Ok(next.run(request).await);
     }
     let (parts, body) = request.into_parts();

@@ -54,11 +54,13 @@ pub(super) fn routes() -> Routes {
                 "Imports Quorate or RabbitMQ definitions, as JSON or in the form field `file`; `?links=stopped` or `started` sets the state of their shovels and upstreams",
                 import_all,
             )
+.destructive(&[])
     };
     let routes = all(Routes::new("Definitions"), "/definitions")
         .at("/definitions/{vhost}")
         .get(Administrator, "Exports the definitions of a virtual host", export_vhost)
         .post(Administrator, "Imports definitions into a virtual host", import_vhost)
+        .destructive(&[])
         .at("/definitions-check")
         .post(Administrator, "Lists what an import would refuse and warn about, and changes nothing", check);
     all(routes, "/all-configuration").with_bodies_of(DEFINITIONS_BYTES_MAX)

@@ -41,6 +41,7 @@ pub(super) fn routes() -> Routes {
             "Gives up the nodes in `lost` for good and restarts those groups; the metadata group only with `metadata`",
             recover,
         )
+        .destructive(&[])
 }
 
 async fn plan(State(app): State<App>) -> Outcome {

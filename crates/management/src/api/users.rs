@@ -56,6 +56,7 @@ pub(super) fn routes() -> Routes {
         .get(Administrator, "Lists the users without permissions in any virtual host", without_permissions)
         .at("/users/bulk-delete")
         .post(Administrator, "Deletes the users listed in the body: `{\"users\": [...]}`", bulk_delete)
+        .destructive(&[])
         .at("/users/{user}")
         .get(Administrator, "Shows a user", one)
         .put(Administrator, "Creates or changes a user", put)

@@ -102,6 +102,7 @@ fn sample(app: &App, queue: &Queue, depth: &Depth) -> objects::QueueSample {
     let waiting = if queue.is_stream() { 0 } else { depth.ready };
     let consumers = u32::try_from(depth.consumers).unwrap_or(u32::MAX);
     objects::QueueSample {
+        delayed: levels.map(|levels| levels.delayed),
         head_timestamp: levels.and_then(|levels| levels.head_timestamp).filter(|_| depth.ready + depth.unacked > 0),
         head_age: levels.and_then(|levels| levels.head_age()).filter(|_| depth.ready + depth.unacked > 0),
         utilisation: app.statistics.utilisation_of_queue(queue.id, consumers, waiting),

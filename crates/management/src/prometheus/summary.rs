@@ -182,6 +182,8 @@ mod tests {
             ready_bytes: 110,
             unacked: 1,
             unacked_bytes: 9,
+            total: 12,
+            total_bytes: 119,
             in_streams: 4,
             in_streams_bytes: 40,
             ..Depth::default()

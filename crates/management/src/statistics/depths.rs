@@ -15,7 +15,6 @@ pub(crate) struct Depth {
     pub(crate) ready_bytes: u64,
     pub(crate) unacked: u64,
     pub(crate) unacked_bytes: u64,
-    pub(crate) delayed: u64,
     /// The messages in all states.
     pub(crate) total: u64,
     pub(crate) total_bytes: u64,
@@ -52,7 +51,6 @@ impl Depth {
             unacked: stats.unacked,
             unacked_bytes: stats.unacked_bytes,
             consumers: stats.consumers.into(),
-            delayed: stats.delayed,
             total,
             total_bytes: levels.bytes(),
             persistent: total * is_persistent,
@@ -66,7 +64,6 @@ impl Depth {
         self.ready_bytes += other.ready_bytes;
         self.unacked += other.unacked;
         self.unacked_bytes += other.unacked_bytes;
-        self.delayed += other.delayed;
         self.total += other.total;
         self.total_bytes += other.total_bytes;
         self.consumers += other.consumers;
@@ -136,6 +133,17 @@ mod tests {
             depths.note_age(GroupId(group), &Levels { ready: 1, consumers, head_arrival, ..Levels::default() });
         }
         assert_eq!(depths.of_groups(&BTreeSet::from([GroupId(1), GroupId(2)])).oldest_age / DAY_S, 3);
+    }
+
+    #[test]
+    fn the_total_has_the_messages_of_every_state() {
+        let dead_letters = queue::DeadLetterStats { waiting: 8, waiting_bytes: 80, ..Default::default() };
+        let counts = QueueStats { ready: 1, unacked: 2, delayed: 4, dead_letters, ..Default::default() };
+        let stats = QueueStats { ready_bytes: 10, unacked_bytes: 20, delayed_bytes: 40, ..counts };
+        let depth = Depth::of(GroupId(1), &stats);
+        assert_eq!((depth.total, depth.total_bytes), (15, 150));
+        let shown = Levels::from(&stats).messages().shown_in(api_documents::MessageCounts::default());
+        assert_eq!((shown.messages, shown.messages_ready), (Some(15), Some(1)));
     }
 
     #[test]

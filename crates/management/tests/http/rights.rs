@@ -341,7 +341,7 @@ const TABLE: &[(Access, &[&str])] = &[
 /// Something for every route: what one does not know, it passes over.
 const BODY: &str = r#"{"users": [], "value": 1, "name": "x", "node": "x", "type": "direct", "exchange": "x", "configure": "", "write": "",
     "read": "", "pattern": "x", "definition": {}, "tags": "", "memory_high_watermark": 0.4, "vhost": "/", "kind": "queue",
-    "ackmode": "ack_requeue_true", "count": 1, "encoding": "auto", "routing_key": "x", "properties": {}, "payload": "x",
+    "ackmode": "ack_requeue_true", "encoding": "auto", "routing_key": "x", "properties": {}, "payload": "x",
     "payload_encoding": "string", "to": "x", "action": "sync"}"#;
 
 fn short(text: &str) -> ShortStr {
@@ -434,9 +434,12 @@ async fn each_route_lets_in_whom_it_should_and_nobody_else() {
         let (_fake, server) = site().await;
         for route in *routes {
             let path = example(route);
+            // Other destructive routes refuse a count, before their handlers check anything.
+            let document =
+                if route.ends_with("/get") { BODY.replacen('{', r#"{"count": 1, "#, 1) } else { BODY.to_owned() };
             let expected = if *access == Everybody { "in" } else { "out" };
             for login in [None, Some(("administrator /", "wrong")), Some(("nobody", "pw"))] {
-                let (status, body) = ask(&server, login, &path, BODY).await;
+                let (status, body) = ask(&server, login, &path, &document).await;
                 assert_eq!(if status == 401 { "out" } else { "in" }, expected, "{route} as {login:?}: {status} {body}");
             }
             for (tag, _) in USERS {
@@ -451,7 +454,7 @@ async fn each_route_lets_in_whom_it_should_and_nobody_else() {
                         && !route.contains("{vhost}")
                         && *access == Policymaker
                         && tag == "policymaker";
-                    let (status, body) = ask(&server, Some((&format!("{tag} {place}"), "pw")), &path, BODY).await;
+                    let (status, body) = ask(&server, Some((&format!("{tag} {place}"), "pw")), &path, &document).await;
                     assert_eq!(status != 401, is_let_in || is_list, "{route} as {tag} in {place}: {status} {body}");
                     assert!(![405, 415, 422, 500].contains(&status), "{route} as {tag} in {place}: {status} {body}");
                 }

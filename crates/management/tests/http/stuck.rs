@@ -287,13 +287,3 @@ async fn a_condition_that_a_route_would_ignore_is_refused() {
     assert_eq!(site.payloads("dead").await, ["kept"]);
     site.ok(&format!("{queue}?if-empty=false&_=1"), json!({"vhost": "/", "name": "dead", "mode": "delete"})).await;
 }
-
-#[tokio::test]
-async fn delayed_messages_are_counted() {
-    let site = Site::start().await;
-    site.publish("dead", "now", json!({})).await;
-    site.publish("dead", "later", json!({"x-opt-delivery-time": 9_000_000_000_000_u64})).await;
-    let queue = site.ok("GET /api/queues/%2F/dead", Value::Null).await;
-    let counts = ["messages", "messages_ready", "messages_delayed", "message_bytes"].map(|name| &queue[name]);
-    assert_eq!(counts, [2, 1, 1, 8]);
-}

@@ -26,9 +26,6 @@ pub(crate) const QUEUE_DEPTHS: Family<Depth> = Family {
             "Messages in all states, including delayed ones and waiting dead letters",
             |queue| Whole(queue.total),
         ),
-        gauge("quorate_queue_messages_delayed", "Messages that wait for their delay or their next attempt", |queue| {
-            Whole(queue.delayed)
-        }),
     ],
 };
 
@@ -60,6 +57,7 @@ pub(crate) const QUEUES: Family<Depth> = Family {
 pub(crate) struct QueueSample {
     pub(crate) head_timestamp: Option<u64>,
     pub(crate) head_age: Option<u64>,
+    pub(crate) delayed: Option<u64>,
     pub(crate) utilisation: f64,
     pub(crate) memory: Option<u64>,
 }
@@ -78,6 +76,11 @@ pub(crate) const QUEUE_SAMPLES: Family<QueueSample> = Family {
             "quorate_queue_head_message_age_seconds",
             "Time since the oldest message became ready; only per queue",
             |queue| queue.head_age.map_or(Unknown, Whole),
+        ),
+        gauge(
+            "quorate_queue_messages_delayed",
+            "Messages that wait for their delay or their next attempt; only per queue",
+            |queue| queue.delayed.map_or(Unknown, Whole),
         ),
         gauge(
             "rabbitmq_queue_consumer_capacity",
