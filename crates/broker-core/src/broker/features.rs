@@ -54,8 +54,17 @@ impl Broker {
     }
 
     fn format_flag(&self, format: DataFormat, name: &'static str, description: &'static str) -> Feature {
-        let awaits = self.services.metadata().member_without(Requirement::Format(format));
-        Feature { name, description, awaits, is_enabled: self.read_metadata().data_format().includes(format) }
+        let is_enabled = self.read_metadata().data_format().includes(format);
+        let older = self.services.metadata().member_without(Requirement::Format(format));
+        let awaits = if is_enabled { older } else { older.or_else(|| self.member_down()) };
+        Feature { name, description, awaits, is_enabled }
+    }
+
+    /// Describes a member that is down. Whatever it has announced, it may be on its way to an older version.
+    fn member_down(&self) -> Option<String> {
+        let groups = self.groups();
+        let down = groups.member_ids().into_iter().find(|node| !groups.is_node_up(*node))?;
+        Some(format!("node {down}"))
     }
 
     /// Enables a feature that all nodes understand, and that the settings hold back. That cannot be undone. Changes nothing

@@ -43,6 +43,9 @@ pub(super) fn act(client: &Client, command: &Upgrade, format: Format) -> Result<
         return Ok(format!("{document:#}\n"));
     }
     let nodes = output::list(output::items(&document["nodes"]), &titled(&NODE_COLUMNS, format), format);
+    if format != Format::Table {
+        return Ok(nodes);
+    }
     let status: Status = serde_json::from_value(document)?;
     Ok(format!("{nodes}data format {}, upgrade {}\n", status.data_format, visible(&state(&status))))
 }
@@ -61,6 +64,7 @@ pub(super) fn state(status: &Status) -> String {
         None if status.state == "held" && status.data_format != status.latest_data_format => {
             format!("{text}; `quorate ctl upgrade finish` switches to format {}", status.latest_data_format)
         }
+        None if !holders.is_empty() => format!("{text}; no switch is due, and that setting holds the next upgrade"),
         None => text,
     }
 }

@@ -69,7 +69,9 @@ async fn enable(State(app): State<App>, Path(name): Path<String>) -> Outcome {
                 app.broker.enable_feature(&one).await?;
                 no_content()
             }
-            Some(old) => Err(Failure::bad_request(format!("{old} runs an older version: upgrade it first"))),
+            Some(old) => Err(Failure::bad_request(format!(
+                "{old} runs an older version: upgrade it first, or start it if it is down"
+            ))),
         },
         None => Err(Failure::bad_request("unsupported")),
     }

@@ -46,9 +46,9 @@ impl UpgradeStatus {
             || self.members.iter().all(|member| member.hold != Hold::None)
     }
 
-    /// Returns whether the cluster has the newest format that any member is known to read.
+    /// Returns whether the cluster has the newest format that any member is known to read, and no member is older.
     pub fn is_complete(&self) -> bool {
-        self.format.level().includes(self.highest_level())
+        self.format.level().includes(self.highest_level()) && self.member_below_format().is_none()
     }
 
     /// Says what the switch to that format waits for, apart from a hold; `None` if nothing, or if no switch is due.
@@ -56,13 +56,16 @@ impl UpgradeStatus {
         if self.is_complete() {
             return None;
         }
+        if let Some(member) = self.member_below_format() {
+            return Some(format!("node {} cannot read the cluster's data format: upgrade it now", member.name));
+        }
         let highest = self.highest_level();
         let is_older = |member: &&MemberVersion| member.level.is_some_and(|level| !level.includes(highest));
         if let Some(member) = self.members.iter().filter(|member| member.is_up).find(is_older) {
             return Some(format!("node {} runs an older version: upgrade it first", member.name));
         }
         let down = self.members.iter().find(|member| !member.is_up)?;
-        Some(format!("node {} is down: start or remove it first", down.name))
+        Some(format!("node {} is down: start it first, or remove it, which ends a hold by its settings", down.name))
     }
 
     /// Returns whether the nodes are about to switch the format, as far as the members' announcements tell. Just after a
@@ -71,6 +74,11 @@ impl UpgradeStatus {
         let highest = self.highest_level();
         let is_ready = |member: &MemberVersion| member.level.is_some_and(|level| level.includes(highest));
         !self.is_complete() && !self.is_held() && self.members.iter().all(is_ready)
+    }
+
+    /// Returns a member that was downgraded although the cluster had switched, or while it did.
+    fn member_below_format(&self) -> Option<&MemberVersion> {
+        self.members.iter().find(|member| member.level.is_some_and(|level| !level.includes(self.format.level())))
     }
 
     fn highest_level(&self) -> Level {
@@ -131,13 +139,17 @@ impl Replication {
     /// Keeps the cluster at its data format until [`Replication::finish_upgrade`], whatever the settings of its members say.
     ///
     /// # Errors
-    /// When the cluster's format cannot store a hold, or no majority answers.
+    /// When the cluster's format cannot store a hold, a member cannot read that format, or no majority answers.
     pub async fn hold_upgrade(&self) -> Result<(), ClusterError> {
         if !self.0.host.meta.read().has(Capability::StoredHold) {
             let format = self.0.host.meta.read().data_format();
             return Err(ClusterError::Refused(format!(
                 "data format {format} cannot store a hold: start an upgraded node with QUORATE_CLUSTER_HOLD_UPGRADE=true instead"
             )));
+        }
+        let status = self.upgrade_status();
+        if let Some(obstacle) = status.member_below_format().and_then(|_| status.obstacle()) {
+            return Err(ClusterError::Refused(obstacle));
         }
         self.0.change(ClusterCommand::HoldUpgrade(true)).await.map(drop)
     }
@@ -201,10 +213,20 @@ mod tests {
             let mut status = cluster(DataFormat::V4, [(Level::OWN, Hold::None); 3]);
             status.members[2] = MemberVersion { is_up: false, level, ..status.members[2].clone() };
             assert_eq!(status.next_format(), None);
-            assert_eq!(status.obstacle().unwrap(), "node n3 is down: start or remove it first");
+            assert_eq!(
+                status.obstacle().unwrap(),
+                "node n3 is down: start it first, or remove it, which ends a hold by its settings"
+            );
             status.format = DataFormat::LATEST;
             assert!(status.is_complete() && status.obstacle().is_none());
         }
+    }
+
+    #[test]
+    fn an_upgrade_is_not_finished_while_a_member_cannot_read_the_format() {
+        let status = cluster(DataFormat::V5, [(Level::OWN, Hold::None), (LAST, Hold::None), (Level::OWN, Hold::None)]);
+        assert!(!status.is_complete() && !status.is_switch_due());
+        assert_eq!(status.obstacle().unwrap(), "node n2 cannot read the cluster's data format: upgrade it now");
     }
 
     #[test]
