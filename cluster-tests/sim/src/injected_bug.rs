@@ -69,7 +69,7 @@ impl InjectedBug {
     /// Returns the invariant that must catch the bug. Another violation may be a side effect, or a fault of the simulation.
     pub(crate) fn invariant(self) -> Invariant {
         match self {
-            InjectedBug::SkipFsync => Invariant::LeaderCompleteness,
+            InjectedBug::SkipFsync => Invariant::StateMachineSafety,
             InjectedBug::VoteNotPersisted => Invariant::Monotonic,
             InjectedBug::ConfirmBeforeCommit | InjectedBug::FanoutTargetDropped => Invariant::ConfirmedIsKept,
             InjectedBug::RedeliveredDropped => Invariant::RedeliveryIsFlagged,

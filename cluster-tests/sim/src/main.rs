@@ -148,8 +148,9 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     for violation in &violations {
         println!("seed {seed}: VIOLATION {violation}");
     }
+    // A run ends at its first violation. Later ones may only say that it has not delivered everything.
     if let Some(bug) = bug
-        && let Some(violation) = violations.iter().find(|violation| bug.invariant().is_broken_by(violation))
+        && let Some(violation) = violations.first().filter(|violation| bug.invariant().is_broken_by(violation))
     {
         println!("seed {seed}: {} {violation}", injected_bug::CAUGHT);
     }
