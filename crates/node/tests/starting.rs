@@ -288,7 +288,7 @@ fn one_node_holds_the_upgrade_until_it_is_finished_and_a_stored_hold_outlasts_a_
     let other = cluster.start(1);
     (0..2).for_each(|node| cluster.wait_until_ready(node));
     let status = || serde_json::from_str::<serde_json::Value>(&cluster.api(1, "GET /api/upgrade")).unwrap();
-    let upgrade = |command: &str| cluster.ctl(1, &["upgrade", command]);
+    let upgrade = |command: &str| cluster.ctl(1, &["--format", "table", "upgrade", command]);
 
     // A node is ready only after a switch that is due, so this one would have been made.
     let held = wait(status, |status| status["waiting"].is_null());
@@ -312,4 +312,6 @@ fn one_node_holds_the_upgrade_until_it_is_finished_and_a_stored_hold_outlasts_a_
     assert!(said.ends_with("data format 5, upgrade held by `quorate ctl upgrade hold`\n"), "{said}");
     let (_, said) = upgrade("finish");
     assert!(said.ends_with("data format 5, upgrade finished\n"), "{said}");
+    let (_, rows) = cluster.ctl(1, &["--format", "csv", "upgrade", "status"]);
+    assert!(rows.trim_end().ends_with(",5,finished"), "{rows}");
 }

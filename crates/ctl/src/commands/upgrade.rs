@@ -19,6 +19,8 @@ const NODE_COLUMNS: [(&str, &str); 5] = [
     ("latest_data_format", "reads formats up to"),
     ("holds_upgrade", "holds by its settings"),
 ];
+/// The fields that the formats for programs add to each node.
+const CLUSTER_FIELDS: [&str; 2] = ["data_format", "state"];
 
 /// What to do about an upgrade.
 #[derive(Clone, Debug, Subcommand)]
@@ -42,10 +44,17 @@ pub(super) fn act(client: &Client, command: &Upgrade, format: Format) -> Result<
     if format == Format::Json {
         return Ok(format!("{document:#}\n"));
     }
-    let nodes = output::list(output::items(&document["nodes"]), &titled(&NODE_COLUMNS, format), format);
+    let mut columns = titled(&NODE_COLUMNS, format);
+    let mut nodes = output::items(&document["nodes"]).to_vec();
     if format != Format::Table {
-        return Ok(nodes);
+        // A line of prose would not parse, so each row has the cluster's fields too.
+        columns.extend(output::columns(&CLUSTER_FIELDS));
+        for node in &mut nodes {
+            CLUSTER_FIELDS.iter().for_each(|field| node[field] = document[field].clone());
+        }
+        return Ok(output::list(&nodes, &columns, format));
     }
+    let nodes = output::list(&nodes, &columns, format);
     let status: Status = serde_json::from_value(document)?;
     Ok(format!("{nodes}data format {}, upgrade {}\n", status.data_format, visible(&state(&status))))
 }
@@ -64,7 +73,9 @@ pub(super) fn state(status: &Status) -> String {
         None if status.state == "held" && status.data_format != status.latest_data_format => {
             format!("{text}; `quorate ctl upgrade finish` switches to format {}", status.latest_data_format)
         }
-        None if !holders.is_empty() => format!("{text}; no switch is due, and that setting holds the next upgrade"),
+        None if status.state == "finished" && !holders.is_empty() => {
+            format!("{text}; remove the hold from the settings of {}, or it holds the next one", holders.join(", "))
+        }
         None => text,
     }
 }
@@ -104,6 +115,10 @@ mod tests {
     fn the_state_names_the_hold_and_the_next_step() {
         for (status, expected) in [
             (status("finished", 5, false, Value::Null), "finished"),
+            (
+                status("finished", 4, false, Value::Null),
+                "finished; remove the hold from the settings of a, or it holds the next one",
+            ),
             (status("held", 5, true, Value::Null), "held by `quorate ctl upgrade hold`"),
             (status("in_progress", 3, false, json!("node c is down")), "in progress; node c is down"),
             (status("held", 4, false, json!("node c is down")), "held by the settings of a; node c is down"),

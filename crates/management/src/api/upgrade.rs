@@ -32,10 +32,11 @@ pub(super) fn routes() -> Routes {
 
 async fn status(State(app): State<App>) -> Outcome {
     let status = replication(&app)?.upgrade_status();
-    let state = if status.is_held() {
-        "held"
-    } else if status.is_complete() {
+    // A setting that has outlived its upgrade holds nothing yet.
+    let state = if status.is_complete() && !status.has_stored_hold {
         "finished"
+    } else if status.is_held() {
+        "held"
     } else {
         "in_progress"
     };
