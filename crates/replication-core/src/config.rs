@@ -87,7 +87,7 @@ pub struct Hints {
     pub founded: String,
     /// The node's zone; empty if it has none.
     pub zone: ShortStr,
-    /// Whether the node's settings hold an upgrade.
+    /// The upgrade hold from the node's configuration.
     pub hold: Hold,
 }
 

@@ -64,7 +64,7 @@ pub struct Host {
 
     /// The members and placements, as far as this node knows them.
     pub members: Arc<Members>,
-    /// Whether a peer has said that this node is no longer a member.
+    /// Set when a peer refuses this node as a removed member.
     pub expelled: AtomicBool,
     /// The links to the other nodes.
     pub peers: Arc<Peers>,
@@ -74,7 +74,7 @@ pub struct Host {
     pub alarms: Alarms,
     /// The counts that nodes report to each other.
     pub counts: Arc<Counts>,
-    /// What nodes report of their disks, clocks and replicas.
+    /// The nodes' health reports: disks, clocks and replicas.
     pub health: Arc<Health>,
     /// The requests for administration between nodes.
     pub asking: Arc<Asking>,

@@ -39,7 +39,7 @@ pub struct Local {
     pub node: types::NodeId,
     /// The number of this incarnation.
     pub boot: u64,
-    /// Whether its settings hold an upgrade.
+    /// The upgrade hold from its configuration.
     pub hold: crate::config::Hold,
 }
 

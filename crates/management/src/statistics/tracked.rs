@@ -12,7 +12,7 @@ pub(crate) const UNACKED: usize = READY + 1;
 /// Where the number of delayed messages and waiting dead letters stands.
 pub(crate) const SET_ASIDE: usize = READY + 2;
 
-/// What clients have done, in the order of [`Count::ALL`], then the numbers of [`Messages`].
+/// The client activity counters in the order of [`Count::ALL`], followed by the counts of [`Messages`].
 pub(crate) type Values = [u64; Count::ALL.len() + 3];
 
 /// The messages of one or more queues. Each is in exactly one of these states.

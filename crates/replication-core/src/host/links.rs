@@ -54,7 +54,7 @@ impl Host {
         Ok(())
     }
 
-    /// Notes that a peer has refused this node because it is no longer a member.
+    /// Records that a peer has refused this node as a removed member.
     fn note_expulsion(&self, peer: NodeId) {
         if !self.expelled.swap(true, Ordering::Relaxed) {
             tracing::error!(

@@ -51,7 +51,7 @@ use crate::{
     rounds::{self, Rounds},
 };
 
-/// What a node knows when it has found its cluster.
+/// The inputs of [`Host::new`], available once the node has joined its cluster.
 #[derive(Debug)]
 pub struct Setup {
     /// The node's settings.

@@ -13,7 +13,7 @@ pub struct Announcement {
     pub level: Level,
     /// Empty for the releases up to 0.4.0.
     pub release: ShortStr,
-    /// Whether the peer's settings hold an upgrade.
+    /// The upgrade hold from the peer's configuration.
     pub hold: Hold,
 }
 

@@ -101,7 +101,7 @@ pub struct Group<M: Machine> {
     pub log: GroupLog,
     /// The replica's message bodies.
     pub bodies: Arc<BodyStore>,
-    /// What nodes report of their disks, clocks and replicas.
+    /// The nodes' health reports: disks, clocks and replicas.
     pub health: Arc<Health>,
     store: Arc<dyn LogStore>,
     /// The promises of earlier replicas of the group on this node.
