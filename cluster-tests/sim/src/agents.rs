@@ -13,6 +13,7 @@ mod message_groups;
 mod mover;
 mod publisher;
 mod streams;
+mod swarm;
 
 use std::{sync::Arc, time::Duration};
 
@@ -60,6 +61,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
     }
     if let Some(plan) = &plan.disaster {
         return disaster::start(plan, at, agent);
+    }
+    if let Some(plan) = &plan.swarm {
+        return swarm::start(plan, at, agent);
     }
     if plan.has_bank {
         return bank::start(agent);

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::client::{ANSWER_TIMEOUT, Gone, now};
 
-const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5672);
+pub(crate) const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5672);
 
 /// Both sides of a connection. They run in turn until both wait, so no frame is in flight while the client acts.
 pub(crate) struct Connection {

@@ -83,8 +83,13 @@ impl Client {
 
     /// Sends a method.
     pub(crate) fn send(&mut self, method: impl EncodeMethod) {
-        amqp091_client::send(&mut self.input, &method);
+        self.push(method);
         self.work();
+    }
+
+    /// Adds a method to what is sent with the next one, or when the client next listens.
+    pub(crate) fn push(&mut self, method: impl EncodeMethod) {
+        amqp091_client::send(&mut self.input, &method);
     }
 
     /// Sends a method on channel 1 and waits for its answer. What comes meanwhile is kept for [`Client::hear`].

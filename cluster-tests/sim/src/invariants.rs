@@ -66,6 +66,10 @@ pub(crate) enum Invariant {
     MqttExactlyOnce,
     /// No will follows a normal DISCONNECT.
     MqttNoFalseWill,
+    /// A confirmed message is consumed, unless a rule that a user has set discards it.
+    DiscardsAreEarned,
+    /// A requeued message is delivered again before later ones.
+    RequeuedComesFirst,
 }
 
 impl Invariant {

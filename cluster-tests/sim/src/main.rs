@@ -34,6 +34,7 @@ mod run;
 mod scale;
 mod stream_connection;
 mod streams;
+mod swarm;
 mod trace;
 mod transactions;
 mod witness;
@@ -123,6 +124,7 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         disaster,
         bank,
         mqtt,
+        swarm,
     } = outcome;
     if let (attempts @ 1.., moved) = moves {
         println!("seed {seed}: {moved} moves in {attempts} attempts");
@@ -141,6 +143,9 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     }
     if let Some(mqtt) = mqtt {
         println!("seed {seed}: MQTT: {mqtt}");
+    }
+    if let Some(swarm) = swarm {
+        println!("seed {seed}: swarm: {swarm}");
     }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");

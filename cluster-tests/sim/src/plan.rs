@@ -9,6 +9,7 @@ mod fanout;
 mod links;
 mod mqtt;
 mod streams;
+pub(crate) mod swarm;
 
 use std::time::Duration;
 
@@ -36,6 +37,7 @@ const DISASTER_SEEDS: std::ops::Range<u64> = 3_000_000..4_000_000;
 const BANK_SEEDS: std::ops::Range<u64> = 4_000_000..5_000_000;
 const MQTT_SEEDS: std::ops::Range<u64> = 5_000_000..6_000_000;
 const MESSAGE_GROUP_SEEDS: std::ops::Range<u64> = 6_000_000..7_000_000;
+const SWARM_SEEDS: std::ops::Range<u64> = 7_000_000..8_000_000;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -65,6 +67,7 @@ pub(crate) struct Plan {
     pub(crate) streams: Option<StreamsPlan>,
     pub(crate) links: Option<LinksPlan>,
     pub(crate) disaster: Option<DisasterPlan>,
+    pub(crate) swarm: Option<swarm::SwarmPlan>,
     pub(crate) repair: RepairPlan,
     /// How long clients work before everything is repaired.
     pub(crate) work: Duration,
@@ -170,6 +173,10 @@ impl Plan {
             plan.replace_usual_clients();
             return plan;
         }
+        if SWARM_SEEDS.contains(&seed) {
+            plan.draw_swarm();
+            return plan;
+        }
         if plan.has_moves {
             plan.shards = plan.shards.max(2);
             // A group that a queue returns to has been idle meanwhile.
@@ -219,6 +226,7 @@ impl Plan {
             streams: StreamsPlan::draw(seed, work),
             links: None,
             disaster: None,
+            swarm: None,
             repair: RepairPlan::draw(seed),
             work,
             latency_max: Duration::from_millis(*[1, 2, 5, 20].choose(random).unwrap_or(&1)),

@@ -2,6 +2,7 @@
 
 mod disaster;
 mod end;
+mod swarm;
 
 use std::{
     collections::BTreeMap,
@@ -67,6 +68,8 @@ pub(crate) struct Outcome {
     pub(crate) bank: Option<String>,
     /// The work of the MQTT devices, if there were any.
     pub(crate) mqtt: Option<String>,
+    /// The messages of the swarm, if there was one.
+    pub(crate) swarm: Option<String>,
     /// The number of messages that have crossed each shovel or federation link.
     pub(crate) forwarded: BTreeMap<&'static str, u64>,
 }
@@ -103,6 +106,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
         disaster: plan.disaster.as_ref().map(|plan| format!("{:?}: {}", plan.remedy, world.disaster.lock().summary())),
         bank: plan.has_bank.then(|| world.bank.summary()),
         mqtt: run.fleet.as_ref().map(Fleet::summary),
+        swarm: plan.swarm.as_ref().map(|_| world.swarm.lock().summary()),
         damage,
         forwarded: world.links.lock().counts(),
         backups,
@@ -231,6 +235,7 @@ impl Run {
                 if let Some(fleet) = &mut self.fleet {
                     unfinished.extend(fleet.advance(unfinished.is_empty()));
                 }
+                unfinished.extend(self.swarm_missing(unfinished.is_empty()));
                 if unfinished.is_empty() {
                     break;
                 }
@@ -251,6 +256,9 @@ impl Run {
             if now < *until {
                 self.world.trouble(node);
             }
+        }
+        if !(0..self.plan.nodes).any(|node| self.world.is_up(node)) {
+            self.world.swarm.lock().note_outage(now..now + STEP);
         }
         let stalled =
             self.stores.iter().find(|store| store.stalled_ms() > 0).map(|store| (store, store.queued_bytes()));

@@ -27,6 +27,7 @@ use crate::{
     oracle::Oracle,
     plan::Plan,
     streams::Streams,
+    swarm,
     trace::Trace,
 };
 
@@ -68,6 +69,7 @@ pub(crate) struct World {
     pub(crate) ordered_groups: Mutex<OrderedGroups>,
     pub(crate) streams: Streams,
     pub(crate) bank: Bank,
+    pub(crate) swarm: Mutex<swarm::ledger::Ledger>,
     pub(crate) mqtt_ports: Ports,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) links: Mutex<Ledger>,
@@ -135,6 +137,7 @@ impl World {
             ordered_groups: Mutex::default(),
             streams: Streams::new(plan),
             bank: Bank::default(),
+            swarm: Mutex::default(),
             mqtt_ports: Ports::default(),
             jobs: Mutex::default(),
             links: Mutex::default(),

@@ -30,8 +30,8 @@ pub(super) async fn run(mut agent: Agent) {
 
 fn draw(Agent { random, plan, .. }: &mut Agent, replication: &Replication) -> Option<(QueueId, MoveTarget)> {
     let metadata = replication.read();
-    let takes_any =
-        plan.has_backups || plan.has_bank || plan.has_mqtt || plan.has_message_groups || random.random_bool(0.25);
+    let has_own_queues = plan.has_bank || plan.has_mqtt || plan.has_message_groups || plan.swarm.is_some();
+    let takes_any = plan.has_backups || has_own_queues || random.random_bool(0.25);
     let is_busy = |queue: &metadata::Queue| {
         let is_of_link = queue.vhost != "/";
         is_of_link || queue.is_stream() || plan.queues.iter().any(|busy| queue.name.as_bytes() == busy.name.as_bytes())
