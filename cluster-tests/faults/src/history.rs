@@ -107,6 +107,9 @@ pub struct Event {
     /// Failed deliveries before this one, if the broker tells them.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub delivery_count: u64,
+    /// Set if that count is of AMQP 1.0, which adds one for a delivery that the broker has interrupted.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub counts_interruption: bool,
     /// The number of the arguments with which a queue is declared.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub variant: u64,
@@ -147,6 +150,7 @@ impl Event {
             multiple: false,
             redelivered: false,
             delivery_count: 0,
+            counts_interruption: false,
             variant: 0,
             node: 0,
             is_amqp10: false,

@@ -72,7 +72,7 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
         return message_groups::start(agent);
     }
     if plan.has_mqtt {
-        tokio::task::spawn_local(mqtt::listener::run(Arc::clone(world), at, Arc::clone(broker)));
+        tokio::task::spawn_local(mqtt::listener::run(Arc::clone(world), at, Arc::clone(broker), plan.format()));
         return;
     }
     if plan.has_backups {

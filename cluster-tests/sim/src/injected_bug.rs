@@ -47,6 +47,16 @@ pub(crate) enum InjectedBug {
     SocketNotDrained,
     /// The leader labels the last of several messages without its group.
     GroupLabelDropped,
+    /// A transaction's message is unroutable by stale metadata.
+    StaleRouteInCommit,
+    /// A delivery counts as failed although the broker has ended its session.
+    InterruptionCounts,
+    /// A queue expires during an outage, and with the dead letters that it owes.
+    ImpatientExpiry,
+    /// Of two clocks that disagree, the earlier one alone counts.
+    EarlierClockCounts,
+    /// A consumer's reserve stays when its client requeues messages.
+    ReserveOvertakes,
 }
 
 impl InjectedBug {
@@ -61,6 +71,11 @@ impl InjectedBug {
             InjectedBug::HandOverStaleState => &injected_bugs::HAND_OVER_STALE_STATE,
             InjectedBug::MissingIsConsumed => &injected_bugs::MISSING_IS_CONSUMED,
             InjectedBug::AbortWithoutAsking => &injected_bugs::ABORT_WITHOUT_ASKING,
+            InjectedBug::StaleRouteInCommit => &injected_bugs::STALE_ROUTE_IN_COMMIT,
+            InjectedBug::InterruptionCounts => &injected_bugs::INTERRUPTION_COUNTS,
+            InjectedBug::ImpatientExpiry => &injected_bugs::IMPATIENT_EXPIRY,
+            InjectedBug::EarlierClockCounts => &injected_bugs::EARLIER_CLOCK_COUNTS,
+            InjectedBug::ReserveOvertakes => &injected_bugs::RESERVE_OVERTAKES,
             _ => return,
         };
         switch.store(true, Ordering::Relaxed);
@@ -84,6 +99,11 @@ impl InjectedBug {
             InjectedBug::PacketIdsNotStored => Invariant::MqttExactlyOnce,
             InjectedBug::SocketNotDrained => Invariant::MqttNoFalseWill,
             InjectedBug::GroupLabelDropped => Invariant::OrderedGroups,
+            InjectedBug::StaleRouteInCommit
+            | InjectedBug::InterruptionCounts
+            | InjectedBug::ImpatientExpiry
+            | InjectedBug::EarlierClockCounts => Invariant::DiscardsAreEarned,
+            InjectedBug::ReserveOvertakes => Invariant::RequeuedComesFirst,
         }
     }
 

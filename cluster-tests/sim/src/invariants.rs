@@ -68,6 +68,8 @@ pub(crate) enum Invariant {
     MqttNoFalseWill,
     /// A confirmed message is consumed, unless a rule that a user has set discards it.
     DiscardsAreEarned,
+    /// The messages published to a queue are those consumed, held and discarded.
+    CountsAddUp,
     /// A requeued message is delivered again before later ones.
     RequeuedComesFirst,
 }

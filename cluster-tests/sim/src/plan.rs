@@ -13,6 +13,7 @@ pub(crate) mod swarm;
 
 use std::time::Duration;
 
+use capabilities::DataFormat;
 use rand::{Rng, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -194,6 +195,11 @@ impl Plan {
         plan.draw_damage();
         plan.draw_links();
         plan
+    }
+
+    /// Returns the data format that the cluster adopts, if it adopts format 4 at all. Some clusters hold their upgrade.
+    pub(crate) fn format(&self) -> DataFormat {
+        if self.seed % 7 == 3 { DataFormat::V4 } else { DataFormat::LATEST }
     }
 
     fn draw_without_backups(seed: u64) -> Plan {

@@ -217,6 +217,7 @@ impl Wire {
                     self.connection.resume();
                 }
                 Wake::Shutdown => {
+                    self.connection.client_mut().note_interruption();
                     self.connection.shut_down("broker forced connection closure with reason 'shutdown'");
                     deadline = Some(Instant::now() + timeout);
                 }

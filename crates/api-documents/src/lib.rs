@@ -17,6 +17,6 @@ pub use messages::{MessageReport, MessageResult};
 pub use mqtt::{MqttSession, MqttSubscription, MqttWill};
 pub use node::{Listener, Node, NodeReport};
 pub use overview::{ObjectTotals, Overview};
-pub use queue::{DeliveryLimit, Queue, QueueDetails, QueueStatistics, StreamOffsets, StreamStorage};
+pub use queue::{DeliveryLimit, Discarded, Fates, Queue, QueueDetails, QueueStatistics, StreamOffsets, StreamStorage};
 pub use routing::{Binding, Exchange};
 pub use upgrade::{NodeVersion, Upgrade};

@@ -100,6 +100,54 @@ pub enum DeliveryLimit {
     Count(u32),
 }
 
+/// Accounts for every message since a queue was declared: `published` is the sum of all other counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fates {
+    /// The messages that the queue has accepted, including the dead letters of other queues.
+    pub published: u64,
+    /// Those that were acknowledged.
+    pub consumed: u64,
+    /// Those that are ready, unacknowledged or delayed.
+    pub held: u64,
+    /// The others.
+    pub discarded: Discarded,
+}
+
+/// The messages that have left a queue unconsumed, by reason. The first four become dead letters if it has an exchange for them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Discarded {
+    /// A consumer has rejected them.
+    pub rejected: u64,
+    /// Their time to live was over.
+    pub expired: u64,
+    /// The queue was full.
+    pub maxlen: u64,
+    /// Too many of their deliveries have failed.
+    pub delivery_limit: u64,
+    /// They were purged, or dropped as lost.
+    pub purged: u64,
+    /// The queue remembered their keys.
+    pub duplicate: u64,
+    /// Their MQTT session was offline.
+    pub offline: u64,
+}
+
+impl Discarded {
+    /// Returns each count with the name of its reason.
+    pub fn by_reason(&self) -> [(&'static str, u64); 7] {
+        [
+            ("rejected", self.rejected),
+            ("expired", self.expired),
+            ("maxlen", self.maxlen),
+            ("delivery_limit", self.delivery_limit),
+            ("purged", self.purged),
+            ("duplicate", self.duplicate),
+            ("offline", self.offline),
+        ]
+    }
+}
+
 /// The statistics of a queue. Sizes are those of bodies, in bytes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct QueueStatistics {
@@ -133,6 +181,9 @@ pub struct QueueStatistics {
     pub messages_dlx: u64,
     /// Their size.
     pub message_bytes_dlx: u64,
+    /// The fate of all its messages; `None` for a stream, and while only an older version reports on the queue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message_fates: Option<Fates>,
     /// The memory of one replica, in bytes.
     pub memory: u64,
     /// The share of the last minute in which no message waited for a consumer.

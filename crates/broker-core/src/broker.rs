@@ -99,7 +99,9 @@ impl Broker {
         let (tables, registry) = (Arc::clone(self.services.tables()), Arc::clone(self.services.registry()));
         let senders = Arc::clone(self.services.senders());
         let quotas = Arc::clone(self.services.quotas());
-        let is_first = self.services.attach(Backend { groups, metadata, counts, tables, senders, registry, quotas });
+        let barrier = Arc::clone(self.services.metadata_barrier());
+        let is_first =
+            self.services.attach(Backend { groups, metadata, barrier, counts, tables, senders, registry, quotas });
         debug_assert!(is_first, "a broker is attached once");
         metrics::start();
         let machine = self.services.metadata().read();

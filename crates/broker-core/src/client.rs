@@ -133,6 +133,8 @@ pub struct Client {
     pub(crate) binding_checks: binding_checks::BindingChecks,
     throttle: throttle::Throttle,
     reported: memory::Reported,
+    /// See [`Client::note_interruption`].
+    pub(crate) interruptions: u32,
     unconfirmed: unconfirmed::Unconfirmed,
 }
 
@@ -187,6 +189,7 @@ impl Client {
             binding_checks: binding_checks::BindingChecks::default(),
             throttle: throttle::Throttle::default(),
             reported: memory::Reported::default(),
+            interruptions: 0,
             unconfirmed: unconfirmed::Unconfirmed::default(),
         }
     }
@@ -389,7 +392,16 @@ impl Client {
         self.services.metadata_barrier().wait(metadata, &self.mailbox, to, operation);
     }
 
+    /// Notes that the broker disturbs the client: it closes it, rolls its commit back, or refuses what it may have relied on.
+    /// If a session ends before it acknowledges again, its deliveries do not count as failed.
+    pub fn note_interruption(&mut self) {
+        self.interruptions = self.interruptions.wrapping_add(1);
+    }
+
     fn emit(&mut self, event: ClientEvent) {
+        if matches!(event, ClientEvent::ForceClose(_)) {
+            self.note_interruption();
+        }
         self.events.push_back(event);
     }
 }

@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use replication::{ChunkReplies, DeadLetterBatch};
 use telemetry::TaskKind;
 use tokio::{sync::Notify, time::Instant};
-use types::GroupId;
+use types::{GroupId, QueueId};
 
 use self::forward::Worker;
 use crate::{
@@ -42,6 +42,8 @@ pub(crate) enum Input {
     Replied(u64, ChunkReplies),
     /// Exchanges, queues or bindings have changed: what could not be routed perhaps can be.
     TopologyChanged,
+    /// This node knows all that was declared before the oldest letters of a queue came.
+    MetadataChecked(QueueId),
     /// The broker is gone.
     Closed,
 }
@@ -96,6 +98,9 @@ impl Inbox {
                 worker.take(backend, input);
             }
             worker.forward(backend, &mut slice);
+            for queue in worker.take_unchecked() {
+                self.check_metadata(backend, queue);
+            }
             worker.retry(backend, Instant::now());
             let due = worker.next_retry();
             self.has_retries.store(due.is_some(), Ordering::Release);
@@ -106,6 +111,15 @@ impl Inbox {
                 slice = TimeSlice::default();
             }
         }
+    }
+
+    fn check_metadata(self: &Arc<Self>, backend: &Backend, queue: QueueId) {
+        let (inbox, barrier, metadata) =
+            (Arc::clone(self), Arc::clone(&backend.barrier), Arc::clone(&backend.metadata));
+        telemetry::spawn(TaskKind::Background, "dead-letter-route", async move {
+            barrier.pass(&metadata).await;
+            inbox.push(Input::MetadataChecked(queue));
+        });
     }
 
     async fn sleep_until(&self, due: Option<Instant>) {

@@ -111,6 +111,15 @@ impl Failure {
         self.is_rollback
     }
 
+    /// Returns whether a client that does everything right can meet it.
+    pub(crate) fn is_interruption(&self) -> bool {
+        self.kind == FailureKind::Internal
+            || self.is_denial
+            || self.is_rollback
+            || self.is_overload
+            || self.is_over_limit
+    }
+
     /// Makes the failure of a commit that has changed nothing.
     pub(crate) fn rolled_back(kind: FailureKind, reason: &str) -> Self {
         Failure { is_rollback: true, ..Self::new(kind, format!("the transaction was rolled back: {reason}")) }

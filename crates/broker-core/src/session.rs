@@ -131,6 +131,7 @@ impl Connection {
         client.check_channel_limits().inspect_err(|_| metrics::client_error())?;
         client.services.channel_opened(client.id, &client.user_name());
         let mut session = Session::new(channel, client.services.registry().open(Arc::clone(&client.mailbox), channel));
+        session.endpoint.interruptions = client.interruptions;
         session.touch(&mut self.shared.touched);
         self.channels.insert(channel, Box::new(session));
         client.tell_channel_created(channel);

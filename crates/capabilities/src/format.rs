@@ -64,6 +64,11 @@ impl DataFormat {
         self.number.into()
     }
 
+    /// Undoes [`DataFormat::number`].
+    pub fn from_number(number: u32) -> Option<Self> {
+        Self::ALL.into_iter().find(|format| format.number() == number)
+    }
+
     /// Returns the lowest level of a node that reads this format.
     #[expect(clippy::as_conversions, reason = "`From` is not const")]
     #[inline]

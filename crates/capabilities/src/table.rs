@@ -52,6 +52,17 @@ const fn level(number: u32) -> Requirement {
 table! {
     Requirement::Format(DataFormat::V5) => {
         StoredHold: "holding an upgrade with a command", "Refused. [Use the variable](#hold-an-upgrade)";
+        Interruptions: "leaving the broker's interruptions out of delivery counts",
+            "They drop no message, but bring it closer to its [delivery limit](queue-arguments.md#delivery-limit)";
+        PatientExpiry: "postponing the end of a queue",
+            "An outage counts towards [`x-expires`](queue-arguments.md#expiry), and a queue can end with dead letters that it has not forwarded";
+        ClockDoubts: "extending lifetimes while clocks disagree",
+            "With a node down, a [clock that is behind](disk-and-restart.md#a-wrong-clock) can expire messages early";
+        WholeCounts: "counting messages in all states",
+            "A purge leaves delayed messages, `if-empty` ignores unacknowledged ones and dead letters, and those dropped for offline MQTT sessions are not counted";
+        OrderedCommits: "releasing the inputs of a commit after its outputs",
+            "A failover can reorder the [outputs of one key](transactions.md#order)";
+        NamedGroupFormat: "naming a group's format in its snapshots";
     }
     Requirement::Format(DataFormat::V4) => {
         AtomicCommits: "an atomic commit",

@@ -129,6 +129,9 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::WithholdEntries { queue, entries } => W::WithholdEntries(entries_to_wire(*queue, entries)),
         Command::Restart(command) => W::Restart(restart::to_wire(command)),
         Command::AdoptFormat4 => W::AdoptFormat4(wire::Nothing {}),
+        Command::AdoptFormat(format) => W::AdoptFormat(format.number()),
+        Command::Resume => W::Resume(wire::Nothing {}),
+        Command::DoubtClock { latest } => W::DoubtClock(latest.0),
         Command::NodeLoss => W::NodeLoss(wire::Nothing {}),
         Command::Transaction(step) => W::Transaction(Box::new(transactions::to_wire(step))),
         Command::Decline { queue, number, ranges, failed } => {
@@ -313,6 +316,9 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         }
         W::Restart(c) => Command::Restart(restart::from_wire(c)),
         W::AdoptFormat4(_) => Command::AdoptFormat4,
+        W::AdoptFormat(number) => Command::AdoptFormat(capabilities::DataFormat::from_number(number).ok_or(missing)?),
+        W::Resume(_) => Command::Resume,
+        W::DoubtClock(latest) => Command::DoubtClock { latest: Timestamp(latest) },
         W::NodeLoss(_) => Command::NodeLoss,
         W::Transaction(c) => transactions::from_wire(*c)?.into(),
         W::Decline(c) => {

@@ -27,8 +27,14 @@ impl Amqp10Connection {
         self.change(id, |link| link.ending = Some(Ending { is_closed, ..Ending::default() }));
         if self.consumer(id).is_some() {
             // A client that is gone without a word may have failed on a message.
-            self.settle(id, unsettled, Disposition::Requeue { failed: cause == DetachCause::Failed }, false);
-            self.settle(id, unsent.into_iter().map(SeqRange::one), Disposition::Requeue { failed: false }, false);
+            let released = Disposition::Requeue { failed: false };
+            self.settle(
+                id,
+                unsettled,
+                if cause == DetachCause::Failed { Disposition::Abandon } else { released },
+                false,
+            );
+            self.settle(id, unsent.into_iter().map(SeqRange::one), released, false);
         }
         self.end_coordinator(id);
         let step = self.commit_outcomes_of(id);

@@ -204,7 +204,7 @@ impl Amqp10Connection {
             let Some(transaction) = self.transactions.all.remove(&id) else { continue };
             self.close_channel(transaction.channel);
             self.reject_transfers(id, transaction.transfers, &unknown());
-            self.undo(transaction.settlements);
+            self.undo(transaction.settlements, Disposition::Abandon);
         }
     }
 

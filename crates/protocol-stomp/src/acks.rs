@@ -29,12 +29,27 @@ pub(crate) struct Deliveries {
     held: BTreeMap<u64, Settled>,
     /// The consumer and the number of those with [`AckMode::Cumulative`].
     cumulative: BTreeSet<(u32, u64)>,
+    /// For each such consumer, the last delivery that it has given up other than by an ACK.
+    last_refused: BTreeMap<u32, u64>,
+}
+
+/// The deliveries that an ACK or NACK of a transaction covered when it came.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Covered {
+    first: u64,
+    pub(crate) last: u64,
 }
 
 impl Deliveries {
     pub(crate) fn new() -> Self {
         let session = format!("session-{:024x}", rand::random::<u128>() >> 32);
-        Deliveries { session, last: 0, held: BTreeMap::new(), cumulative: BTreeSet::new() }
+        Deliveries {
+            session,
+            last: 0,
+            held: BTreeMap::new(),
+            cumulative: BTreeSet::new(),
+            last_refused: BTreeMap::new(),
+        }
     }
 
     /// Returns the delivery's id, in RabbitMQ's form.
@@ -59,6 +74,9 @@ impl Deliveries {
         let (consumer, mut deliveries) = (self.held.get(&number)?.consumer, SettledList::new());
         let earlier = self.cumulative.range((consumer, 0)..(consumer, number));
         let earlier: Vec<u64> = earlier.map(|(_, number)| *number).collect();
+        if disposition != Disposition::Ack && self.cumulative.contains(&(consumer, number)) {
+            self.last_refused.insert(consumer, number);
+        }
         for number in earlier.into_iter().chain([number]) {
             self.cumulative.remove(&(consumer, number));
             match (deliveries.last_mut(), self.held.remove(&number)) {
@@ -67,6 +85,20 @@ impl Deliveries {
             }
         }
         Some(Request::Settle { disposition, deliveries, transactional })
+    }
+
+    /// Returns whether the client has settled some of them in another way since.
+    pub(crate) fn is_void(&self, covered: Covered) -> bool {
+        let Some(Settled { consumer, .. }) = self.held.get(&covered.last) else { return true };
+        self.last_refused.get(consumer).is_some_and(|refused| *refused >= covered.first)
+    }
+
+    fn covered_by(&self, last: u64) -> Covered {
+        let earlier = self
+            .held
+            .get(&last)
+            .and_then(|held| self.cumulative.range((held.consumer, 0)..(held.consumer, last)).next());
+        Covered { first: earlier.map_or(last, |(_, number)| *number), last }
     }
 
     fn number_of(&self, id: &[u8]) -> Option<u64> {
@@ -88,7 +120,7 @@ impl StompConnection {
             Disposition::Discard
         };
         if frame.header("transaction").is_some() {
-            return self.transactions.add(frame, Action::Settle(number, disposition));
+            return self.transactions.add(frame, Action::Settle(self.wire.deliveries.covered_by(number), disposition));
         }
         self.receipts.has_new_acks = true;
         self.requests.extend(self.wire.deliveries.settle(number, disposition, false));

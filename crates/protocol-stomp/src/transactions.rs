@@ -10,7 +10,7 @@ use bytes::Bytes;
 use stomp_codec::Frame;
 use types::ShortStr;
 
-use crate::{StompConnection, error::Error, headers};
+use crate::{StompConnection, acks::Covered, error::Error, headers};
 
 /// The most open transactions of a connection.
 const OPEN_MAX: usize = 1024;
@@ -30,8 +30,7 @@ pub(crate) struct Transactions {
 pub(crate) enum Action {
     /// With the receipt that its SEND has asked for.
     Publish(Box<Publish>, Option<Bytes>),
-    /// With the number of a delivery.
-    Settle(u64, Disposition),
+    Settle(Covered, Disposition),
 }
 
 impl Action {
@@ -97,14 +96,22 @@ impl Transactions {
 
 impl StompConnection {
     pub(crate) fn on_commit(&mut self, frame: &Frame) -> Result<(), Error> {
-        for action in self.transactions.end(frame)? {
+        let actions = self.transactions.end(frame)?;
+        if actions
+            .iter()
+            .any(|action| matches!(action, Action::Settle(covered, _) if self.wire.deliveries.is_void(*covered)))
+        {
+            let text = "the transaction was rolled back: a message that it settles was settled outside of it";
+            return Err(Error::new("Bad transaction", text));
+        }
+        for action in actions {
             match action {
                 Action::Publish(publish, receipt) => {
                     self.receipts.add_to_commit(receipt);
                     self.requests.push_back(Request::Publish(*publish));
                 }
-                Action::Settle(number, disposition) => {
-                    self.requests.extend(self.wire.deliveries.settle(number, disposition, true));
+                Action::Settle(covered, disposition) => {
+                    self.requests.extend(self.wire.deliveries.settle(covered.last, disposition, true));
                 }
             }
         }

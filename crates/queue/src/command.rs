@@ -5,6 +5,7 @@
 
 use std::num::NonZeroU64;
 
+use capabilities::DataFormat;
 use types::{ConsumerKey, NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::QueueConfig;
@@ -62,7 +63,7 @@ pub enum Command {
         queue: QueueId,
         /// Refuse when the queue has consumers.
         if_unused: bool,
-        /// Refuse when the queue has ready or delayed messages.
+        /// Refuse when the queue has messages, apart from those that this session holds.
         if_empty: bool,
     },
     /// Adds published messages to queues. Reply: `Done`, or `NotTaken` when a queue rejected some or does not exist.
@@ -136,7 +137,7 @@ pub enum Command {
         /// Whether the message is settled as it is fetched.
         no_ack: bool,
     },
-    /// Drops all ready messages and the queue's waiting dead letters. Reply: `Purged`, or a refusal `NoSuchQueue`.
+    /// Drops all messages that no consumer holds, and the waiting dead letters. Reply: `Purged`, or a refusal `NoSuchQueue`.
     Purge {
         /// The queue.
         queue: QueueId,
@@ -311,8 +312,8 @@ pub enum Command {
         /// The indexes of the log entries, ascending.
         entries: Vec<u64>,
     },
-    /// Says that the rest of this chunk ends consumers because their node is lost. It is not known which of their messages
-    /// were sent, so none of them dies of the delivery limit. Proposed by the group's leader. Reply: `Done`.
+    /// Says that no client is to blame for the deliveries that fail in the rest of this chunk, as when their node is lost.
+    /// None of them dies of the delivery limit, and from data format 5 on they are not counted. Reply: `Done`.
     NodeLoss,
     /// Begins to keep the state of data format 4: which deduplication rows concern each queue. Reply: `Done`.
     AdoptFormat4,
@@ -397,6 +398,17 @@ pub enum Command {
         queue: QueueId,
         /// As `Find` has given it.
         place: crate::Place,
+    },
+    /// Switches the group to a data format from 5 on. Reply: `Done`.
+    AdoptFormat(DataFormat),
+    /// Says that the group may have been unavailable since its last entry, so that this time does not count as unused.
+    /// It comes first in its entry. From data format 5 on. Reply: `Done`.
+    Resume,
+    /// Says that clocks disagree. Lifetimes that begin in the rest of this entry count from the later one. From data
+    /// format 5 on. Reply: `Done`.
+    DoubtClock {
+        /// The latest that the true time may be.
+        latest: Timestamp,
     },
 }
 
@@ -573,6 +585,9 @@ impl Command {
             | Command::NodeDown { .. }
             | Command::NodeLoss
             | Command::AdoptFormat4
+            | Command::AdoptFormat(_)
+            | Command::Resume
+            | Command::DoubtClock { .. }
             | Command::Restart(_)
             | Command::Tick
             | Command::Transaction(_)

@@ -70,7 +70,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
     match command {
         Command::CreateQueue { queue, config } => create_queue::apply(machine, *queue, config, out),
         Command::DeleteQueue { queue, if_unused, if_empty } => {
-            delete_queue::apply(machine, *queue, *if_unused, *if_empty, out)
+            delete_queue::apply(machine, scope, *queue, *if_unused, *if_empty, out)
         }
         Command::Enqueue(enqueue @ Enqueue { source: Some(source), .. }) => {
             enqueue_dead::apply(machine, scope, enqueue, source, out)
@@ -144,6 +144,9 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Evict { queue } => evict::apply(machine, scope, *queue, out),
         &Command::RevokeLease { queue, holder } => lease::revoke(machine, queue, holder, out),
         Command::NodeLoss => node_down::note_loss(machine),
+        Command::AdoptFormat(format) => machine.switch_to(*format, out),
+        Command::Resume => machine.resume(),
+        Command::DoubtClock { latest } => machine.doubt_clock(*latest),
     }
 }
 

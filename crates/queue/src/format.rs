@@ -5,11 +5,20 @@ use capabilities::{Capability, DataFormat};
 use crate::{Command, Machine, Outcome, Reply};
 
 /// The formats that change anything for a group, the latest first, each with the command that switches to it.
-const SWITCHES: [(DataFormat, Command); 2] =
-    [(DataFormat::V4, Command::AdoptFormat4), (DataFormat::V3, Command::AdoptStreamFormat)];
+const SWITCHES: [(DataFormat, Command); 3] = [
+    (DataFormat::V5, Command::AdoptFormat(DataFormat::V5)),
+    (DataFormat::V4, Command::AdoptFormat4),
+    (DataFormat::V3, Command::AdoptStreamFormat),
+];
 
 /// The latest format that changes anything for a group.
-pub const GROUP_FORMAT_LATEST: DataFormat = DataFormat::V4;
+pub const GROUP_FORMAT_LATEST: DataFormat = DataFormat::V5;
+
+/// Returns the command with which a group follows a cluster of that format; `None` if it needs none.
+pub fn switch_command(group: DataFormat, cluster: DataFormat) -> Option<Command> {
+    let (format, command) = SWITCHES.into_iter().find(|(format, _)| cluster.includes(*format))?;
+    (!group.includes(format)).then_some(command)
+}
 
 impl Machine {
     /// Returns whether the group's format has a capability.
@@ -18,15 +27,23 @@ impl Machine {
         self.format.has(capability)
     }
 
+    /// Returns the group's format.
+    pub fn data_format(&self) -> DataFormat {
+        self.format
+    }
+
     /// Returns the command with which the group follows a cluster of this format; `None` if it needs none.
     pub fn command_to_follow(&self, cluster: DataFormat) -> Option<Command> {
-        let (format, command) = SWITCHES.into_iter().find(|(format, _)| cluster.includes(*format))?;
-        (!self.format.includes(format)).then_some(command)
+        switch_command(self.format, cluster)
     }
 
     /// Applies one of the commands of [`Machine::command_to_follow`].
     pub(crate) fn switch(&mut self, command: &Command, out: &mut Outcome) -> Reply {
         let (format, _) = SWITCHES.into_iter().find(|(_, switch)| switch == command).expect("the command is a switch");
+        self.switch_to(format, out)
+    }
+
+    pub(crate) fn switch_to(&mut self, format: DataFormat, out: &mut Outcome) -> Reply {
         self.raise_format(format, out);
         Reply::Done
     }
@@ -72,7 +89,7 @@ mod tests {
     fn a_group_follows_each_format_of_the_cluster_with_at_most_one_command() {
         let commands = DataFormat::ALL.map(|cluster| Machine::new().command_to_follow(cluster));
         let (three, four) = (Some(Command::AdoptStreamFormat), Some(Command::AdoptFormat4));
-        assert_eq!(commands, [None, None, three, four.clone(), four]);
+        assert_eq!(commands, [None, None, three, four, Some(Command::AdoptFormat(DataFormat::V5))]);
         for cluster in DataFormat::ALL {
             let mut machine = Machine::new();
             if let Some(command) = machine.command_to_follow(cluster) {
@@ -90,6 +107,8 @@ mod tests {
             (Command::AdoptStreamFormat, DataFormat::V3),
             (Command::AdoptFormat4, DataFormat::V4),
             (Command::AdoptStreamFormat, DataFormat::V4),
+            (Command::AdoptFormat(DataFormat::V5), DataFormat::V5),
+            (Command::AdoptFormat4, DataFormat::V5),
         ] {
             machine.switch(&command, &mut Outcome::default());
             assert_eq!(Machine::restore(machine.snapshot()).unwrap().format, format);

@@ -15,6 +15,9 @@ const HOLES_MAX: usize = 64;
 /// A deque with more places than this gives its memory back when it is empty. Half a megabyte.
 const KEPT_PLACES_MAX: usize = 16 * 1024;
 
+/// Marks an interrupted message in the column of its priority.
+pub(crate) const INTERRUPTED: u64 = 256;
+
 /// A message by itself: held by a consumer, or loose in its lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Taken {
@@ -34,6 +37,8 @@ pub(crate) struct Taken {
     pub(crate) priority: u8,
     /// Whether the message was delivered before.
     pub(crate) redelivered: bool,
+    /// Set once the broker has interrupted a delivery, which is not counted. From data format 5 on.
+    pub(crate) is_interrupted: bool,
 }
 
 const _: () = assert!(size_of::<Option<Taken>>() == 40);
@@ -44,9 +49,22 @@ impl Taken {
 
     /// The message as a row: ordered by position, with the time of expiry plus one as its deadline.
     pub(crate) fn to_row(self) -> [u64; Self::COLUMNS] {
-        let Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered } = self;
+        let Taken { index, position, slot, size, expires_at, delivery_count, redelivered, .. } = self;
         let count_and_flag = u64::from(delivery_count) * 2 + u64::from(redelivered);
-        [position, index, expires_at.0.wrapping_add(1), slot.into(), size.into(), count_and_flag, priority.into()]
+        [
+            position,
+            index,
+            expires_at.0.wrapping_add(1),
+            slot.into(),
+            size.into(),
+            count_and_flag,
+            self.priority_and_flag(),
+        ]
+    }
+
+    /// Returns the priority, plus [`INTERRUPTED`] if it is.
+    pub(crate) fn priority_and_flag(&self) -> u64 {
+        u64::from(self.priority) + if self.is_interrupted { INTERRUPTED } else { 0 }
     }
 
     /// Undoes [`Taken::to_row`].
@@ -60,8 +78,9 @@ impl Taken {
             size: number::narrow(size),
             expires_at: Timestamp(expiry.wrapping_sub(1)),
             delivery_count: number::narrow(count_and_flag / 2),
-            priority: number::narrow(priority),
+            priority: number::narrow(priority % INTERRUPTED),
             redelivered: count_and_flag % 2 == 1,
+            is_interrupted: priority >= INTERRUPTED,
         }
     }
 
@@ -76,6 +95,7 @@ impl Taken {
             delivery_count: 0,
             priority: piece.priority,
             redelivered: false,
+            is_interrupted: false,
         }
     }
 
@@ -86,8 +106,8 @@ impl Taken {
 
     /// The message as it is delivered to a consumer.
     pub(crate) fn delivered(&self) -> Delivered {
-        let Taken { size, redelivered, delivery_count, .. } = *self;
-        Delivered { message: self.message(), size, redelivered, delivery_count }
+        let Taken { size, redelivered, delivery_count, is_interrupted, .. } = *self;
+        Delivered { message: self.message(), size, redelivered, delivery_count, is_interrupted }
     }
 }
 
@@ -287,7 +307,17 @@ mod tests {
     fn message(position: u64) -> Taken {
         let expires_at = Timestamp(u64::MAX);
         let (slot, size, delivery_count, priority) = (0, 1, 0, 0);
-        Taken { index: position, position, slot, size, expires_at, delivery_count, priority, redelivered: false }
+        Taken {
+            index: position,
+            position,
+            slot,
+            size,
+            expires_at,
+            delivery_count,
+            priority,
+            redelivered: false,
+            is_interrupted: false,
+        }
     }
 
     fn holding(count: u64) -> HeldMessages {

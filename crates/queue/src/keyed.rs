@@ -90,6 +90,9 @@ impl Keyed {
                 client.notes.insert(clients::WILL_LETTER, letters.next_number.to_be_bytes().to_vec().into());
             }
             self.publish(*will, letters, work);
+            if let Presence::Away { since } = &mut client.presence {
+                *since = since.plus_ms(work.latest.0 - work.now.0);
+            }
         }
         self.clients.insert(id.compact(), client);
     }
@@ -105,6 +108,7 @@ impl Keyed {
             delivery_count: 0,
             priority: 0,
             redelivered: false,
+            is_interrupted: false,
         };
         letters.add(&Portion::One(&message), DeathReason::Will, work.now);
         if let Some(change) = will.retained {

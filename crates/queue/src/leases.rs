@@ -54,12 +54,12 @@ impl Leases {
         }
     }
 
-    /// Starts the lease of a consumer that has ended.
-    pub(crate) fn start(&mut self, consumer: ConsumerKey, now: Timestamp) {
+    /// Starts the lease of a consumer that has ended, by the `latest` clock.
+    pub(crate) fn start(&mut self, consumer: ConsumerKey, now: Timestamp, latest: Timestamp) {
         let Some(ms) = self.waiting.remove(&consumer) else { return };
         match self.holder_of.get(&consumer) {
-            Some(&holder) => self.hold(holder, Holding::Until(now.plus_ms(ms))),
-            None => self.until = self.until.max(now.plus_ms(ms)),
+            Some(&holder) => self.hold(holder, Holding::Until(latest.plus_ms(ms))),
+            None => self.until = self.until.max(latest.plus_ms(ms)),
         }
         while let Some(&(end, holder)) = self.by_end.first()
             && end <= now

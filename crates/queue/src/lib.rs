@@ -20,6 +20,8 @@ mod cost;
 mod format;
 mod held;
 mod index;
+#[doc(hidden)]
+pub mod injected_bugs;
 mod keyed;
 mod lanes;
 mod leases;
@@ -53,7 +55,7 @@ pub use commands::restart::Restart;
 pub use config::{
     DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, RetryKind,
 };
-pub use format::GROUP_FORMAT_LATEST;
+pub use format::{GROUP_FORMAT_LATEST, switch_command};
 pub use index::{COLUMNS_MAX, Label, LabelJob, LabelRound, Labels, Scan, Selector};
 pub use keyed::{
     Claim, ClientInfo, ClientPage, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained,

@@ -6,6 +6,7 @@
 pub(crate) mod deadlines;
 mod from_backup;
 mod reissue;
+mod time;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,6 +55,7 @@ pub struct At {
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
     pub(crate) time: Timestamp,
+    pub(crate) entry_time: time::EntryTime,
     /// The lowest log index that the next entry may have.
     pub(crate) next_index: u64,
     pub(crate) queues: BTreeMap<QueueId, Arc<Queue>>,
@@ -95,7 +97,7 @@ impl Machine {
     pub fn apply_entry(&mut self, at: At, chunks: &[Chunk], out: &mut Outcome) {
         assert!(at.index >= self.next_index, "entry {} comes again: {} is expected", at.index, self.next_index);
         self.next_index = at.index.saturating_add(1);
-        self.time = self.time.max(at.proposed_at);
+        self.advance_time(at.proposed_at);
         self.live.open(at.index);
         let mut slots = 0;
         for chunk in chunks {
@@ -108,6 +110,7 @@ impl Machine {
         }
         self.serve_waiting(out);
         self.live.close(slots > 0, &mut out.dead);
+        self.entry_time = time::EntryTime::default();
     }
 
     /// Returns when the next [`Command::Tick`](crate::Command::Tick) is due, or `None` if no timer is set. The deadline
@@ -241,10 +244,12 @@ impl Machine {
         out: &mut Outcome,
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
+        let latest = self.latest_time();
         let queue = Arc::make_mut(self.queues.get_mut(&id)?);
         let mut context = Work {
             id,
             now: self.time,
+            latest,
             releaser: Releaser::new(&mut self.live, &mut out.dead),
             sessions: &mut self.sessions,
             deliveries: &mut out.deliveries,
@@ -262,11 +267,13 @@ impl Machine {
             queue.drop_overflow(&mut context);
             queue.drop_departed_keys(&mut context);
             queue.forget_buried(&mut context);
+            queue.await_letters(&context);
         }
         let result = queue.end.is_none().then(|| work(queue, &mut context));
         queue.drop_overflow(&mut context);
         queue.drop_departed_keys(&mut context);
         queue.forget_buried(&mut context);
+        queue.await_letters(&context);
         context.releaser.finish();
         if !queue.marked && queue.wants_attention() {
             queue.marked = true;

@@ -295,6 +295,8 @@ pub struct Delivered {
     pub redelivered: bool,
     /// Number of earlier deliveries of the message that failed.
     pub delivery_count: u32,
+    /// Set if the broker has interrupted an earlier delivery, which `delivery_count` leaves out.
+    pub is_interrupted: bool,
 }
 
 /// A consumer that ended although its session did not cancel it.

@@ -82,10 +82,14 @@ pub(crate) struct Queue {
     pub(crate) consumers: Consumers,
     /// How often each thing has happened to the queue's messages.
     pub(crate) counters: Counters,
+    /// `None` while both counts are zero.
+    pub(crate) unstored: Option<Box<Unstored>>,
     /// Whether the queue is listed for attention at the end of the entry.
     pub(crate) marked: bool,
     /// Why the queue has ended; the machine then removes it.
     pub(crate) end: Option<EndReason>,
+    /// Set while it would have ended, but owes dead letters.
+    pub(crate) awaits_letters: bool,
     /// When the queue was last in use. Its time to expire counts from then, as long as it has no consumers.
     pub(crate) used_at: Timestamp,
     /// The time of the last `basic.get`. It is a hint for links, and no part of the replicated state.
@@ -100,7 +104,7 @@ pub(crate) struct Queue {
 }
 
 // A hundred thousand idle queues are some fifty megabytes.
-const _: () = assert!(size_of::<Queue>() <= 480);
+const _: () = assert!(size_of::<Queue>() <= 488);
 
 /// How often each thing has happened to a queue's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -127,6 +131,15 @@ pub(crate) struct Counters {
     pub(crate) rejected: u64,
 }
 
+/// Counts messages that the queue has confirmed and dropped at once. From data format 5 on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Unstored {
+    /// Those that came while it had no consumer, by [`Offline`](crate::Offline).
+    pub(crate) offline: u64,
+    /// The duplicates of keys that it has forgotten with their kind of deduplication.
+    pub(crate) earlier_duplicates: u64,
+}
+
 /// The parts of the machine that a queue uses while a command works on it, and the places for its results.
 #[derive(Debug)]
 pub(crate) struct Work<'a> {
@@ -134,6 +147,8 @@ pub(crate) struct Work<'a> {
     pub(crate) id: QueueId,
     /// The machine's time.
     pub(crate) now: Timestamp,
+    /// The start of new lifetimes. It is later than `now` while clocks disagree.
+    pub(crate) latest: Timestamp,
     /// Counts and releases references to log entries.
     pub(crate) releaser: Releaser<'a>,
     /// The index of the queues in which each session has something.
@@ -175,8 +190,10 @@ impl Queue {
             arrivals: arrivals::Arrivals::default(),
             consumers: Consumers::default(),
             counters: Counters::default(),
+            unstored: None,
             marked: false,
             end: None,
+            awaits_letters: false,
             used_at: now,
             polled_at: Timestamp::default(),
             due_at: NEVER,
@@ -209,12 +226,16 @@ impl Queue {
             index.mark_all_pending();
         }
         let kind = |config: &QueueConfig| config.deduplication.as_ref().map(std::mem::discriminant);
-        if kind(&before) != kind(config) {
-            self.keys = None;
+        if kind(&before) != kind(config)
+            && let Some(keys) = self.keys.take()
+            && keys.duplicates > 0
+            && work.format.has(Capability::WholeCounts)
+        {
+            self.unstored.get_or_insert_default().earlier_duplicates += keys.duplicates;
         }
         self.lower_due(self.keys_due());
         if before.expires_ms != config.expires_ms {
-            self.touch(work.now);
+            self.touch(work.latest);
         }
         if config.dead_letter.is_none()
             && self.keyed.is_none()
@@ -267,13 +288,20 @@ impl Queue {
                 || index.waits_for_labels != index.would_overtake(&self.lanes);
         }
         let has_match = (self.ready() > 0 && !self.consumers.is_ring_empty()) || self.next_declined().is_some();
-        has_match && !self.config.is_paused
+        has_match && !self.is_halted()
     }
 
-    /// Drops all ready and withheld messages and returns how many there were; drops waiting dead letters too.
-    pub(crate) fn purge(&mut self, releaser: &mut Releaser<'_>) -> u64 {
+    /// Returns whether consumers get no messages: the queue is paused, or its single active consumer has left a commit open.
+    #[inline]
+    pub(crate) fn is_halted(&self) -> bool {
+        self.config.is_paused || self.prepared.as_ref().is_some_and(|prepared| prepared.halting_locks > 0)
+    }
+
+    /// Drops all messages that no consumer holds and returns how many there were; drops waiting dead letters too.
+    pub(crate) fn purge(&mut self, work: &mut Work<'_>) -> u64 {
         self.forget_refusals(|_| true);
-        let purged = self.ready() + self.purge_withheld(releaser);
+        let purged = self.ready() + self.purge_delayed(work);
+        let releaser = &mut work.releaser;
         if let Some(index) = &mut self.index {
             index.purge(&self.lanes, &self.consumers).clear(|slots| releaser.remove(slots));
         }
@@ -334,7 +362,7 @@ impl Queue {
         let consumer = self.consumers.get_mut(slot);
         consumer.notice = work.format.has(Capability::TimeoutNotices).then_some(reason);
         work.cancelled.push(Cancelled { consumer: consumer.key, queue: work.id, reason });
-        self.detach_slot(slot, work.now);
+        self.detach_slot(slot, work);
         let all = SeqRange { first: 0, last: u64::MAX };
         self.give_up_range(slot, all, Verdict::Return { failed: false }, work);
         self.remove_if_over(slot, work);
@@ -352,14 +380,14 @@ impl Queue {
     pub(crate) fn detach(&mut self, key: &ConsumerKey, work: &mut Work<'_>) {
         let Some(slot) = self.consumers.find(key) else { return };
         self.consumers.get_mut(slot).notice = None;
-        self.detach_slot(slot, work.now);
+        self.detach_slot(slot, work);
         self.remove_if_over(slot, work);
     }
 
     /// Returns all messages that a session holds, as failed deliveries, and removes its consumers.
     pub(crate) fn close_session(&mut self, session: SessionId, work: &mut Work<'_>) {
         for slot in self.consumers.of_session(session) {
-            self.detach_slot(slot, work.now);
+            self.detach_slot(slot, work);
             let all = SeqRange { first: 0, last: u64::MAX };
             self.give_up_range(slot, all, Verdict::Return { failed: true }, work);
             self.consumers.remove(slot);
@@ -369,11 +397,12 @@ impl Queue {
     }
 
     /// Detaches a consumer. When it was the last one, the queue's time to expire starts, and an auto-delete queue ends.
-    fn detach_slot(&mut self, slot: u32, now: Timestamp) {
+    fn detach_slot(&mut self, slot: u32, work: &Work<'_>) {
+        let Work { now, latest, .. } = *work;
         let Consumer { key, order, attached: was_attached, .. } = *self.consumers.get(slot);
-        self.leases.iter_mut().for_each(|leases| leases.start(key, now));
+        self.leases.iter_mut().for_each(|leases| leases.start(key, now, latest));
         if let Some(keyed) = &mut self.keyed {
-            keyed.clients.disown(key, now);
+            keyed.clients.disown(key, now, latest);
             self.due_at = self.due_at.min(keyed.next_due());
         }
         if let Some(index) = &mut self.index {
@@ -390,7 +419,7 @@ impl Queue {
         if !was_attached || self.consumers.attached() > 0 {
             return;
         }
-        self.touch(now);
+        self.touch(latest);
         if self.config.auto_delete {
             self.end = Some(EndReason::LastConsumer);
         }
@@ -435,6 +464,7 @@ impl Queue {
 
     /// The queue's depth and counters.
     pub(crate) fn stats(&self) -> QueueStats {
+        let unstored = self.unstored.as_deref().copied().unwrap_or_default();
         QueueStats {
             ready: self.depth(),
             ready_bytes: self.all_lanes().map(Lanes::bytes).sum::<u64>()
@@ -455,7 +485,8 @@ impl Queue {
             dropped: self.counters.dropped,
             given_up: self.counters.given_up,
             rejected: self.counters.rejected,
-            duplicates: self.keys.as_ref().map_or(0, |keys| keys.duplicates),
+            duplicates: self.keys.as_ref().map_or(0, |keys| keys.duplicates) + unstored.earlier_duplicates,
+            offline: unstored.offline,
             deduplication_keys: self.keys.as_ref().map_or(0, |keys| keys.len()),
             connected_sessions: self.keyed.as_ref().map_or(0, |keyed| keyed.clients.connected()),
             offline_sessions: self.keyed.as_ref().map_or(0, |keyed| keyed.clients.offline()),

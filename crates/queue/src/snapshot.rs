@@ -6,6 +6,7 @@
 //! ```text
 //! header   = version | time | next index | queues | segments | nodes | node* | segments of streams (3)
 //! node     = id | 1 or 0 | fenced boot | 1 or 0 | boot | last seq, where 0 says that what follows is not there
+//! format   = tag 52 | number (5), then
 //! ended    = tag 6 | id (2), for all queues that are over, then
 //! source   = tag 9 | id | greatest number | how many | refused number - number before, each (2), then
 //! receipt  = tag 16 | source | used at | runs | rejections | first position and last - first, for each run | position
@@ -21,6 +22,7 @@
 //!          | used at (2) | next position (2) | expired (2) | dropped (2) | given up (2) | rejected (2)
 //!          | next consumer's order (2), then in this order its
 //! config   = tag 7 | settings (2), unless they are the usual ones
+//! rare     = tag 53 | dropped offline | earlier duplicates | 1 or 0: it awaits its letters (5), unless all are zero
 //! run      = tag 15 | offset, index and time, each - that of the run before | first slot | count | bytes | 1 or 0: it
 //!                  begins a segment; only in streams of data format 2
 //! place    = tag 8 | priority | position | expiry of the pieces that follow, unless they continue those before (2)
@@ -61,15 +63,15 @@
 //! held     = tag 5 | seq - seq before | message
 //! part     = tag 31 | queue | node | serial | prepared at | generation | timeout | list of groups (4), after all queues
 //! batch    = tag 32 | list of: index | first slot | reserved | time to live | priority | delay | key | list of sizes
-//! lock     = tag 33 | first | last | kind | node | serial | number | list of messages
+//! lock     = tag 33 | first | last | kind, + 8 if it halts its queue (5) | node | serial | number | list of messages
 //! decision = tag 34 | node | serial | list of: group | list of queues (4)
 //! fence    = tag 35 | node | serial (4)
 //! commits  = tag 36 | group | list of node and serial (4)
 //! list     = how many | items
-//! message  = position | index | slot | size | delivery count * 2 + redelivered | priority (2) | expiry (2)
+//! message  = position | index | slot | size | delivery count * 2 + redelivered | priority (2), + 256 if it was interrupted (5) | expiry (2)
 //! expiry   = time + 1, or 0 for never
 //! ```
-//! A (4) marks items that only data format 4 has.
+//! A (4) or (5) marks what came with that data format.
 //! A (2) marks what version 2 has added; version 1 is still read. Version 3 is that of a group that has adopted data
 //! format 3. The segments of its [stream machine](stream::Machine::snapshot) follow those that the header counts first.
 //!
@@ -155,6 +157,8 @@ const TAG_GROUP_BACKLOG: u8 = 48;
 const TAG_LABELS: u8 = 49;
 const TAG_NOT_READY: u8 = 50;
 const TAG_LABELLED: u8 = 51;
+const TAG_FORMAT: u8 = 52;
+const TAG_RARE: u8 = 53;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

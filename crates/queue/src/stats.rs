@@ -48,8 +48,10 @@ pub struct QueueStats {
     pub given_up: u64,
     /// Messages that the full queue did not take.
     pub rejected: u64,
-    /// Messages that were dropped as duplicates, since the queue's kind of deduplication was set.
+    /// Messages that were dropped as duplicates. They are not counted as enqueued.
     pub duplicates: u64,
+    /// Messages that were dropped since the queue had no consumer. They are not counted as enqueued.
+    pub offline: u64,
     /// Number of keys that the queue remembers.
     pub deduplication_keys: u64,
     /// The queue's dead letters.
@@ -58,6 +60,23 @@ pub struct QueueStats {
     pub connected_sessions: u64,
     /// Number of client ids whose session outlives its connection. One that has expired counts for ten more seconds.
     pub offline_sessions: u64,
+}
+
+impl QueueStats {
+    /// Returns the number of messages that a queue has accepted, whether it has stored them or not.
+    pub fn published(&self) -> u64 {
+        self.enqueued + self.duplicates + self.offline
+    }
+
+    /// Returns the number of messages that it still has. Dead letters are not among them.
+    pub fn held(&self) -> u64 {
+        self.ready + self.unacked + self.delayed
+    }
+
+    /// Returns the number of accepted messages that have left it unconsumed.
+    pub fn unconsumed(&self) -> u64 {
+        self.discarded + self.expired + self.dropped + self.given_up + self.purged + self.duplicates + self.offline
+    }
 }
 
 /// Numbers of a queue's dead letters. Counters start when the queue is created.

@@ -36,8 +36,9 @@ impl Machine {
         work: impl FnOnce(&mut stream::Machine, &mut Context<'_>) -> R,
     ) -> R {
         let Scope { index, session, slots_before, slots } = *scope;
+        let latest = self.latest_time();
         let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
-        let mut cx = Context { now: self.time, index, session, slots_before, slots, references: &mut releaser };
+        let mut cx = Context { now: self.time, latest, index, session, slots_before, slots, references: &mut releaser };
         let result = work(&mut self.streams, &mut cx);
         releaser.finish();
         result

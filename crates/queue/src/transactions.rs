@@ -135,7 +135,13 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, step: &TransactionStep
             let header = TransactionHeader::default();
             let reply = prepare::apply(machine, scope, &header, changes, out);
             let queues = changes.queues().collect();
-            let finish = Finish { id: header.id, is_commit: reply == Reply::Done, queues, budget: usize::MAX };
+            let finish = Finish {
+                id: header.id,
+                is_commit: reply == Reply::Done,
+                queues,
+                budget: usize::MAX,
+                keeps_locks: false,
+            };
             finish::apply(machine, &finish, out);
             reply
         }

@@ -344,6 +344,8 @@ pub struct DeliveredRecord {
     pub redelivered: bool,
     /// Number of deliveries that failed before this one.
     pub delivery_count: u32,
+    /// Set if the broker has interrupted an earlier delivery, which `delivery_count` leaves out.
+    pub is_interrupted: bool,
     /// Set if no replica has the record. The session answers with [`Command::Withhold`]. Never set before data format 4.
     pub is_lost: bool,
 }

@@ -6,6 +6,8 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
+use capabilities::{Capability, DataFormat};
+use queue::Command;
 use types::Timestamp;
 
 /// Returns the current time in milliseconds since the Unix epoch. A clock that is set before 1970 reads as zero.
@@ -18,6 +20,29 @@ pub fn now() -> Timestamp {
 /// Converts a duration to milliseconds, saturating.
 pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// The time by the clocks of all nodes. Its two values differ only while no majority of those clocks agrees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ClusterTime {
+    /// Timers fire by this.
+    pub(crate) earliest: Timestamp,
+    /// Lifetimes begin by this.
+    pub(crate) latest: Timestamp,
+}
+
+impl ClusterTime {
+    /// Returns the command that tells a group of this format that the two differ.
+    pub(crate) fn doubt(self, format: DataFormat) -> Option<Command> {
+        let is_told = self.latest > self.earliest && format.has(Capability::ClockDoubts);
+        is_told.then_some(Command::DoubtClock { latest: self.latest })
+    }
+}
+
+impl From<Timestamp> for ClusterTime {
+    fn from(time: Timestamp) -> Self {
+        ClusterTime { earliest: time, latest: time }
+    }
 }
 
 /// The clock that a node goes by. The default is the clock of its machine.

@@ -154,6 +154,8 @@ pub trait References {
 pub struct Context<'a> {
     /// The host's time, which never goes back.
     pub now: Timestamp,
+    /// The time that new messages get. It is later than `now` while the host's clocks disagree.
+    pub latest: Timestamp,
     /// The index of the log entry.
     pub index: u64,
     /// The session on whose behalf the chunk is.

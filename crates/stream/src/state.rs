@@ -103,7 +103,8 @@ impl Stream {
             return false;
         }
         let (offset, begins_segment) = (self.next_offset, self.index.is_segment_full(&self.retention));
-        self.index.push(Run { offset, index: cx.index, first_slot, count, bytes, time: cx.now, begins_segment });
+        let time = self.index.runs().next_back().map_or(cx.latest, |last| last.time.max(cx.latest));
+        self.index.push(Run { offset, index: cx.index, first_slot, count, bytes, time, begins_segment });
         self.next_offset += u64::from(count);
         self.trim(cx);
         true

@@ -33,6 +33,8 @@ const BANK_FROM: &str = "4000000";
 const MQTT_FROM: &str = "5000000";
 /// The first seed whose plan has message groups and selectors.
 const MESSAGE_GROUPS_FROM: &str = "6000000";
+/// The first seed of the swarm test.
+const SWARM_FROM: &str = "7000000";
 /// A short seed that moves both queues and streams.
 const MOVES_SEED: &str = "2000005";
 /// A seed of the bank with moves, in which leaders have to finish a transaction.
@@ -121,8 +123,8 @@ pub(crate) fn ordinary_seeds() -> Result<()> {
     shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))
 }
 
-/// Runs the second part of [`bounded`]: the seeds with backups, moves, the bank, MQTT, message groups, a link's
-/// handover, and the deliberate bugs.
+/// Runs the second part of [`bounded`]: the seeds with backups, moves, the bank, MQTT, message groups, the swarm,
+/// a link's handover, and the deliberate bugs.
 pub(crate) fn special_seeds(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "1", "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", MOVES_SEED, "--seeds", "1", "--jobs", "1"]))?;
@@ -130,6 +132,7 @@ pub(crate) fn special_seeds(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["run", "--seed", MQTT_SEED]))?;
     shell::run(sim()?.args(["run", "--seed", MESSAGE_GROUPS_SEED]))?;
     shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "2", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["run", "--seed", SWARM_FROM]))?;
     shell::run(sim()?.args(["run", "--seed", HANDOVER_SEED]))?;
     mutations(root)
 }
@@ -144,6 +147,7 @@ pub(crate) fn full(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", MQTT_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["run", "--seed", PASSING_COPY_SEED]))?;
     shell::run(sim()?.args(["batch", "--from", MESSAGE_GROUPS_FROM, "--seeds", "128"]))?;
+    shell::run(sim()?.args(["batch", "--from", SWARM_FROM, "--seeds", "256"]))?;
     shell::run(sim()?.args(["batch", "--seeds", FULL_SEEDS]))
 }
 

@@ -8,7 +8,8 @@ use crate::history::{Event, Id, Op};
 #[derive(Debug, Default)]
 struct Seen {
     unflagged: u32,
-    count: u64,
+    /// The least count of the next delivery: without an interruption, and with one.
+    counts: [u64; 2],
 }
 
 #[derive(Debug, Default)]
@@ -22,11 +23,14 @@ impl Checker for Redelivered {
         let (Op::Deliver, Some(queue), Some(id)) = (event.op, event.queue, event.id) else { return };
         let seen = self.seen.entry((queue, id)).or_default();
         if event.redelivered {
-            if event.delivery_count < seen.count {
-                let example = || format!("{id:?} of queue {queue}: {} after {}", event.delivery_count, seen.count);
+            let (count, least) = (event.delivery_count, seen.counts[usize::from(event.counts_interruption)]);
+            if count < least {
+                let example = || format!("{id:?} of queue {queue}: {count} after {least}");
                 self.findings.add("I5", "the delivery count went back", example);
             }
-            seen.count = event.delivery_count;
+            let [without, with] = &mut seen.counts;
+            *without = count.saturating_sub(event.counts_interruption.into()).max(*without);
+            *with = count.max(*with);
             return;
         }
         // The order in which two clients see two deliveries says nothing; one of all may be the first.

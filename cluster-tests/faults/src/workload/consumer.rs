@@ -70,9 +70,10 @@ impl Consumer<'_> {
     }
 
     fn take(&mut self, seat: &mut Seat, client: &mut Consuming, delivery: Delivery) -> Result<()> {
-        let Delivery { id, tag, redelivered, count } = delivery;
+        let Delivery { id, tag, redelivered, count, counts_interruption } = delivery;
         seat.record(Op::Deliver, Phase::Ok, |event| {
             (event.id, event.tag, event.redelivered, event.delivery_count) = (Some(id), tag, redelivered, count);
+            event.counts_interruption = counts_interruption;
         })?;
         if self.rng.random_ratio(self.plan.crash_per_10_000, 10_000) {
             // Without a word: the socket closes when the client is dropped.

@@ -49,6 +49,8 @@ pub(super) struct Delivery {
     pub(super) redelivered: bool,
     /// The number of failed deliveries before it.
     pub(super) count: u64,
+    /// Set if that includes an interruption by the broker.
+    pub(super) counts_interruption: bool,
 }
 
 impl Consuming {
@@ -94,7 +96,13 @@ impl Consuming {
             Some(Incoming::Content { method: Method::BasicDeliver(deliver), properties, body }) => {
                 let basic::Deliver { delivery_tag: tag, redelivered, .. } = deliver;
                 let count = if redelivered { delivery_count(properties)? } else { 0 };
-                Ok(Some(Notice::Delivery(Delivery { id: id_of(&body), tag, redelivered, count })))
+                Ok(Some(Notice::Delivery(Delivery {
+                    id: id_of(&body),
+                    tag,
+                    redelivered,
+                    count,
+                    counts_interruption: false,
+                })))
             }
             Some(Incoming::Method(Method::ConnectionBlocked(_) | Method::ConnectionUnblocked(_))) | None => Ok(None),
             Some(Incoming::Method(Method::BasicCancel(_))) => Ok(Some(Notice::Cancelled)),
@@ -146,7 +154,13 @@ impl Receiver {
         };
         ensure!(delivery.had_credit, Error::Violation("a delivery exceeds the credit".to_owned()));
         let Payload { is_redelivered: redelivered, delivery_count, body, .. } = Payload::parse(&delivery.payload)?;
-        Ok(Some(Delivery { id: id_of(body), tag: delivery.number, redelivered, count: delivery_count.into() }))
+        Ok(Some(Delivery {
+            id: id_of(body),
+            tag: delivery.number,
+            redelivered,
+            count: delivery_count.into(),
+            counts_interruption: true,
+        }))
     }
 
     fn settle(&mut self, tag: u64, op: Op) {

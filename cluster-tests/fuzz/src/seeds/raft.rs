@@ -81,8 +81,18 @@ fn replies() -> Kind {
 fn deliver() -> Kind {
     let records = vec![(&b"one"[..]).into(), (&b"two"[..]).into()];
     let marks = vec![0, 3];
-    let (has_more, lost) = (true, Vec::new());
-    Kind::Deliver(p::Deliver { session_serial: 5, number: 1, queue: 7, first_seq: 9, records, marks, has_more, lost })
+    let (has_more, lost, interrupted) = (true, Vec::new(), Vec::new());
+    Kind::Deliver(p::Deliver {
+        session_serial: 5,
+        number: 1,
+        queue: 7,
+        first_seq: 9,
+        records,
+        marks,
+        has_more,
+        lost,
+        interrupted,
+    })
 }
 
 fn snapshot() -> Vec<u8> {

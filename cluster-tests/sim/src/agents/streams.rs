@@ -67,7 +67,7 @@ async fn set_up(mut agent: Agent, plan: StreamsPlan) {
     }
     agent.event(format_args!("has data format 3"));
     if agent.plan.repair.has_format_4 {
-        node::adopt_format_4(replication).await;
+        node::adopt_format(replication, agent.plan.format()).await;
     }
 }
 

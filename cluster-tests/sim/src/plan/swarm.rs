@@ -118,7 +118,7 @@ impl Plan {
         });
         self.work = self.work.min(Duration::from_secs(11));
         let outage_at = random.random_bool(0.4).then(|| self.draw_long_outage(random));
-        let has_wrong_clock = random.random_bool(0.35);
+        let has_wrong_clock = random.random_bool(if outage_at.is_some() { 0.6 } else { 0.2 });
         if has_wrong_clock {
             let at = outage_at.filter(|_| random.random()).unwrap_or_else(|| self.draw_time(random));
             let offset_ms = pick(random, &[-86_400_000, -86_400_000, -10_000, 10_000, 86_400_000]);
@@ -136,20 +136,27 @@ impl Plan {
         };
         let queues = swarm.queues.len();
         swarm.publishers = (0..random.random_range(2..=6)).map(|_| self.draw_publisher(queues, random)).collect();
-        swarm.workers = (0..random.random_range(0..=5)).map(|_| self.draw_worker(&swarm, random)).collect();
+        swarm.workers = (0..random.random_range(0..=6)).map(|_| self.draw_worker(&swarm, random)).collect();
         self.draw_actions(&mut swarm, random);
+        // A new queue is used at once and through any node, also one that has not heard of it.
+        for queue in (0..queues).filter(|queue| swarm.queues[*queue].is_late) {
+            for node in 0..self.nodes {
+                let habits = self.draw_publisher(queues, random);
+                swarm.publishers.push(Publisher { node, queue, declares: false, burst: 1, bursts: 3, ..habits });
+            }
+        }
         self.swarm = Some(swarm);
     }
 
     /// Stops all nodes for long, and starts them one by one. Returns when it begins.
     fn draw_long_outage(&mut self, random: &mut SmallRng) -> Duration {
         let begin = self.draw_time(random).max(Duration::from_secs(3));
-        let lasts = Duration::from_secs(pick(random, &[5, 20, 45]));
+        let lasts = Duration::from_secs(pick(random, &[5, 20, 45, 45]));
         self.faults.retain(|(at, fault)| *at < begin || matches!(fault, Fault::Mend));
         self.faults.push((begin, Fault::KillAll));
         let last = random.random_range(0..self.nodes);
         for node in 0..self.nodes {
-            let wait_ms = if node == last { pick(random, &[0, 5_000]) } else { random.random_range(0..500) };
+            let wait_ms = if node == last { pick(random, &[0, 5_000, 5_000]) } else { random.random_range(0..500) };
             self.faults.push((begin + lasts + Duration::from_millis(wait_ms), Fault::Start { node }));
         }
         self.work = begin + lasts + AFTER_OUTAGE;
@@ -160,6 +167,16 @@ impl Plan {
         random.random_range(Duration::from_secs(1)..self.work.min(Duration::from_secs(11)))
     }
 
+    /// Draws a time that is mostly just after a fault has begun.
+    fn draw_time_near_fault(&self, random: &mut SmallRng) -> Duration {
+        let begins = |fault: &Fault| matches!(fault, Fault::Cut { .. } | Fault::CutOneWay { .. } | Fault::Stall { .. });
+        let times: Vec<Duration> = self.faults.iter().filter(|(_, fault)| begins(fault)).map(|(at, _)| *at).collect();
+        if times.is_empty() || random.random_bool(0.3) {
+            return self.draw_time(random);
+        }
+        pick(random, &times) + Duration::from_millis(random.random_range(0..300))
+    }
+
     fn draw_publisher(&self, queues: usize, random: &mut SmallRng) -> Publisher {
         let burst = pick(random, &[1, 1, 4, 20, 400]);
         let protocol = draw_protocol(random);
@@ -167,7 +184,7 @@ impl Plan {
             node: random.random_range(0..self.nodes),
             protocol,
             queue: random.random_range(0..queues),
-            is_transacted: random.random_bool(0.4),
+            is_transacted: random.random_bool(0.5),
             declares: random.random_bool(0.3),
             burst,
             bursts: (200 / burst).clamp(1, 30),
@@ -203,17 +220,17 @@ impl Plan {
         let mut actions = Vec::new();
         for (at, queue) in swarm.queues.iter().enumerate() {
             if queue.is_late {
-                actions.push((self.draw_time(random), Action::Declare(at)));
+                actions.push((self.draw_time_near_fault(random), Action::Declare(at)));
             }
             actions.extend(
                 (1..queue.policies.len()).map(|policy| (self.draw_time(random), Action::SetPolicy(at, policy))),
             );
         }
-        for _ in 0..pick(random, &[0, 0, 2, 5]) {
+        for _ in 0..pick(random, &[0, 2, 5, 10]) {
             let (at, queue) = (self.draw_time(random), random.random_range(0..swarm.queues.len()));
             let later = at + Duration::from_millis(pick(random, &[100, 1_000, 3_000]));
             let quota = pick(random, &Vec::from_iter(Quota::all()));
-            match random.random_range(0..8) {
+            match random.random_range(0..12) {
                 0 => actions.push((at, Action::Purge(queue))),
                 1 => actions.extend([(at, Action::Delete(queue)), (later, Action::Declare(queue))]),
                 2 => actions.extend([(at, Action::Pause(queue, true)), (later, Action::Pause(queue, false))]),
@@ -254,7 +271,7 @@ fn draw_queue(at: usize, targets: &[Option<usize>], palette: &Palette, random: &
         policies: vec![(Source::Policy, Settings::new())],
         target: targets[at],
         is_on_cycle: way.take(targets.len()).any(|queue| queue == at),
-        is_late: random.random_bool(0.25),
+        is_late: random.random_bool(0.3),
     };
     if random.random_bool(0.2) {
         queue.policies[0].1 = palette.settings(Source::Policy, random);

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use replication::Metadata;
+
 use super::Run;
-use crate::swarm::fates::Judge;
+use crate::swarm::{fates::Judge, queue_name};
 
 /// How long a message may be missing from empty queues. Leaders take 20 s to finish an abandoned commit.
 const MISSING_MAX: Duration = Duration::from_secs(30);
@@ -18,10 +20,25 @@ impl Run {
             return None;
         }
         let now = *ledger.quiet_since.get_or_insert(self.sim.elapsed());
-        let missing = Judge { plan, ledger: &ledger, now }.check_end().err()?;
+        let judge = Judge { plan, ledger: &ledger, now };
+        let missing = judge.check_end().and_then(|()| self.check_counts(&judge)).err()?;
         if self.sim.elapsed() >= now + MISSING_MAX {
             self.world.violation(missing.clone());
         }
         Some(missing)
+    }
+
+    /// Checks the counts of every replica of every queue.
+    fn check_counts(&self, judge: &Judge<'_>) -> Result<(), String> {
+        for node in (0..self.plan.nodes).filter_map(|at| self.world.running(at)) {
+            for number in 0..judge.plan.queues.len() {
+                let metadata = node.replication.read();
+                let Some(queue) = metadata.queue(b"/", queue_name(number).as_bytes()) else { continue };
+                if let Some(stats) = node.replication.queue_stats(queue.group, queue.id) {
+                    judge.check_counts(number, &stats)?;
+                }
+            }
+        }
+        Ok(())
     }
 }

@@ -24,7 +24,8 @@ pub(super) fn check() -> Result<bool> {
     }
     let mut worker = cluster.run(0, open_worker)?;
     let mut all_hold = true;
-    for (groups, most) in [(1, 1), (2, 6), (3, 8)] {
+    // The first group has both the input and an output, and finishes them in two entries.
+    for (groups, most) in [(1, 1), (2, 7), (3, 9)] {
         cluster.wait(SETTLE)?;
         let before = entries(&cluster)?;
         worker = cluster.run(0, async move |_| commit(worker, &QUEUES[..groups]).await)?;
@@ -41,7 +42,7 @@ pub(super) fn check() -> Result<bool> {
 
 /// Declares the queues, and returns a transactional client that consumes one message.
 async fn open_worker(node: Running) -> Result<Client> {
-    node::adopt_format_4(node.replication.clone()).await;
+    node::adopt_format(node.replication.clone(), capabilities::DataFormat::LATEST).await;
     let mut client = Client::connect(&node.broker).await.map_err(failed)?;
     for name in QUEUES {
         let queue = QueuePlan { name: name.to_owned(), single_active_consumer: false };

@@ -4,6 +4,8 @@
 
 use std::{ops::Range, time::Duration};
 
+use queue::QueueStats;
+
 use super::{
     ledger::{Handled, Id, Ledger, Message, Requests},
     queue_name,
@@ -63,6 +65,23 @@ impl Judge<'_> {
         )))
     }
 
+    /// Checks that a queue accounts for every message, and that its counts fit what clients did.
+    pub(crate) fn check_counts(&self, queue: usize, stats: &QueueStats) -> Verdict {
+        let messages = self.ledger.messages.iter();
+        let acks: u64 = messages.clone().filter_map(|message| message.handled.get(&queue)).map(|one| one.acks).sum();
+        let confirmed = messages.filter(|message| message.queue == queue && message.confirmed_at.is_some());
+        let kept = confirmed.map(|message| Stay { message, queue, since: message.sent_at, deaths: 0 });
+        let kept = kept.filter(|stay| !self.may_end_with_queue(*stay) && self.latest_expiry(*stay).is_none()).count();
+        let is_whole = stats.published() == stats.settled + stats.held() + stats.unconsumed();
+        if is_whole && stats.settled <= acks && stats.published() >= kept as u64 {
+            return Ok(());
+        }
+        Err(Invariant::CountsAddUp.broken(format_args!(
+            "{} has got at least {kept} messages and at most {acks} acks, but counts {stats:?}",
+            queue_name(queue)
+        )))
+    }
+
     /// Returns the queues that a message can have reached: its own, and then those of its dead letter.
     fn way<'a>(&self, message: &'a Message) -> impl Iterator<Item = Stay<'a>> {
         let first = Stay { message, queue: message.queue, since: message.sent_at, deaths: 0 };
@@ -104,8 +123,8 @@ impl Judge<'_> {
         if queue.always("overflow", |overflow| overflow == "reject-publish") {
             return false;
         }
-        // No body has more than four bytes.
-        let by_bytes = queue.least("max-length-bytes").map(|bytes| bytes / 4);
+        // No message counts for more than 32 bytes.
+        let by_bytes = queue.least("max-length-bytes").map(|bytes| bytes / 32);
         let limit = queue.least("max-length").into_iter().chain(by_bytes).min();
         limit.is_some_and(|limit| self.ledger.messages.len() as u64 > limit)
     }

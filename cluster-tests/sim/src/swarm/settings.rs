@@ -23,14 +23,14 @@ struct Feature {
 
 const FEATURES: &[Feature] = &[
     Feature { share: 0.5, keys: &[("queue-type", &["classic", "quorum"])] },
-    Feature { share: 0.6, keys: &[("message-ttl", &["0", "500", "2000", "2000", "25000", "25000", "3600000"])] },
-    Feature { share: 0.4, keys: &[("expires", &["1500", "8000", "15000", "3600000"])] },
-    Feature { share: 0.3, keys: &[("max-length", &["0", "3", "50"])] },
-    Feature { share: 0.2, keys: &[("max-length-bytes", &["20", "500"])] },
+    Feature { share: 0.6, keys: &[("message-ttl", &["0", "500", "6000", "25000", "25000", "25000", "3600000"])] },
+    Feature { share: 0.4, keys: &[("expires", &["1500", "8000", "18000", "30000", "30000"])] },
+    Feature { share: 0.2, keys: &[("max-length", &["0", "3", "50"])] },
+    Feature { share: 0.1, keys: &[("max-length-bytes", &["20", "500"])] },
     Feature { share: 0.3, keys: &[("overflow", &["drop-head", "reject-publish", "reject-publish-dlx"])] },
-    Feature { share: 0.4, keys: &[("overflow", &["reject-publish"]), ("max-length", &["2", "20"])] },
+    Feature { share: 0.5, keys: &[("overflow", &["reject-publish"]), ("max-length", &["2", "20"])] },
     Feature { share: 0.3, keys: &[("dead-letter-strategy", &["at-most-once", "at-least-once", "at-least-once"])] },
-    Feature { share: 0.6, keys: &[("delivery-limit", &["-1", "0", "1", "3"])] },
+    Feature { share: 0.6, keys: &[("delivery-limit", &["-1", "0", "0", "1", "3"])] },
     Feature { share: 0.2, keys: &[("max-priority", &["0", "3"])] },
     Feature { share: 0.3, keys: &[("single-active-consumer", &["true", "true", "false"])] },
     Feature {

@@ -335,6 +335,7 @@ impl LocalClient {
 
 impl Drop for LocalClient {
     fn drop(&mut self) {
+        self.connection.client_mut().note_interruption();
         self.connection.close_session(CHANNEL);
         self.connection.close(&mut self.results);
         self.connection.flush(&mut self.results);

@@ -43,6 +43,8 @@ pub(crate) struct Worker {
     waiting: Waiting,
     retries: Retries,
     routes: Routes,
+    /// The queues that were just held, because a letter of theirs has no route by metadata that may be stale.
+    unchecked: Vec<QueueId>,
 }
 
 /// A chunk in the making.
@@ -60,6 +62,7 @@ impl Worker {
             waiting: Waiting::default(),
             retries: Retries::default(),
             routes: Routes::new(),
+            unchecked: Vec::new(),
         }
     }
 
@@ -69,6 +72,7 @@ impl Worker {
             Input::Letters(group, batch) => self.begin(backend, group, batch),
             Input::Replied(token, replies) => self.replied(backend, token, &replies),
             Input::TopologyChanged => self.retries.hasten(Instant::now()),
+            Input::MetadataChecked(queue) => self.waiting.release(queue),
             // The task is over before it gets here.
             Input::Closed => {}
         }
@@ -88,7 +92,15 @@ impl Worker {
             if !letters.left.is_empty() {
                 self.waiting.put_back(&vhost, queue, letters);
             }
+            if self.unchecked.last() == Some(&queue) {
+                self.waiting.hold(&vhost, queue);
+            }
         }
+    }
+
+    /// Returns the queues that wait for [`Input::MetadataChecked`], each once.
+    pub(crate) fn take_unchecked(&mut self) -> Vec<QueueId> {
+        std::mem::take(&mut self.unchecked)
     }
 
     /// Takes letters in hand, but for those that are in hand already.
@@ -108,7 +120,7 @@ impl Worker {
         self.retries.forget(source, &Vec::from_iter(letters.iter().map(|(letter, _)| letter.number)));
         let begin = |(letter, record)| Some((self.pending.begin(source, letter)?, letter, record));
         let left = letters.into_iter().filter_map(begin).collect();
-        self.waiting.push(&vhost, queue, Letters { left, in_flight, paused: None });
+        self.waiting.push(&vhost, queue, Letters { left, in_flight, paused: None, is_checked: false });
     }
 
     /// Forwards letters of one queue, until the time slice is over, routing pauses or too much is in flight.
@@ -122,10 +134,14 @@ impl Worker {
     ) {
         let (mut drafts, mut finished) = (Vec::<Draft>::new(), Vec::new());
         let is_over_quota = backend.quotas.is_far_exceeded(vhost);
+        let is_in_doubt = !letters.is_checked && !backend.barrier.is_fresh();
         {
             let machine = backend.metadata.read();
             let table = backend.tables.read();
             let settings = Settings::of(&machine, queue);
+            if settings.is_none() && is_in_doubt && !letters.left.is_empty() {
+                return self.unchecked.push(queue);
+            }
             let has_guards = backend.senders.has_guards();
             let mut router = Router::new(&machine, &table, has_guards);
             let mut taken = 0_usize;
@@ -153,6 +169,11 @@ impl Worker {
                     letters.left.push_front((id, letter, record));
                     break;
                 };
+                if route.parts.is_empty() && is_in_doubt && !self.pending.is_at_least_once(id) {
+                    letters.left.push_front((id, letter, record));
+                    self.unchecked.push(queue);
+                    break;
+                }
                 let stamp = rewritten.stored.stamp.clone();
                 if has_guards {
                     let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
@@ -208,10 +229,17 @@ impl Worker {
         let Draft { batch, letters } = draft;
         let (group, cost) = (batch.group, batch.cost());
         let (mut enqueue, blob) = batch.finish();
+        let first = letters.first().map(|(id, _)| *id);
+        // The numbers of a chunk that is to be repeated must stay open when these overtake it.
+        let in_flight = match first {
+            Some(id) if in_flight.is_empty() && backend.metadata.read().has(Capability::DeadLettersInFlight) => {
+                self.pending.in_flight_beside_stalled(id)
+            }
+            _ => in_flight,
+        };
         let numbers = letters.iter().filter_map(|(id, _)| self.pending.number_of(*id));
         enqueue.source = Some(DeadLetterSource { queue: source, numbers: numbers.collect(), in_flight });
-        let at_least_once = letters.first().is_some_and(|(id, _)| self.pending.is_at_least_once(*id));
-        let again = at_least_once.then(|| (enqueue.clone(), blob.clone()));
+        let again = Some((enqueue.clone(), blob.clone()));
         let token = self.pending.sent(Chunk { group, vhost: vhost.clone(), letters, cost, again, is_repeat: false });
         backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
     }

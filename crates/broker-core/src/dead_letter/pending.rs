@@ -1,7 +1,7 @@
 //! Dead letters in flight: which targets have answered, and what follows for the source.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet, VecDeque},
     time::Duration,
 };
 
@@ -9,11 +9,12 @@ use queue::{DeadLetter, DeathReason, Enqueue, Reply, SlotRange};
 use replication::{Answer, ChunkReplies};
 use tokio::time::Instant;
 use types::{
-    Blob, GroupId, MessageRef, QueueId, ShortStr,
+    Blob, GroupId, MessageRef, QueueId, SeqRange, ShortStr,
     fair::{FairBudget, FairCache},
 };
 
 use super::targets::{Targets, failed_by_slot};
+use crate::message::ranges;
 
 /// What the chunks in flight may [cost](queue::Command::cost) together, as much as those of one connection. Beyond it,
 /// each virtual host is limited to its share. Unit: bytes.
@@ -25,6 +26,9 @@ const PARTLY_MAX: usize = 16 * 1024;
 /// A letter that is not tried again for this long is evicted first: its queue is probably deleted, or led elsewhere.
 const PARTLY_IDLE_AFTER: Duration = Duration::from_secs(600);
 
+/// The pause before a chunk is repeated that its group has not answered.
+const STALLED_FOR: Duration = Duration::from_secs(1);
+
 /// One dead letter in hand.
 #[derive(Debug)]
 struct Letter {
@@ -34,6 +38,8 @@ struct Letter {
     due: u32,
     /// A target has rejected it, or nobody knows.
     failed: bool,
+    /// Set if its only target was missing, so that the route may have been stale.
+    is_untaken: bool,
     /// Targets that have it.
     reached: Vec<Targets>,
 }
@@ -106,8 +112,11 @@ pub(crate) enum Verdict {
 #[derive(Debug)]
 pub(crate) struct Pending {
     letters: HashMap<u64, Letter>,
-    in_hand: HashSet<(Source, u64)>,
+    in_hand: BTreeSet<(Source, u64)>,
     chunks: HashMap<u64, Chunk>,
+    /// Chunks whose group has not answered, with the time at which each is repeated. Under their old numbers, the letters
+    /// of the strategy `at-most-once` are neither lost nor doubled.
+    stalled: VecDeque<(Instant, Chunk)>,
     /// Targets that have a letter which is to come again.
     partly: FairCache<QueueId, (Source, MessageRef), Vec<Targets>>,
     /// What all chunks cost. Unit: bytes.
@@ -120,7 +129,8 @@ impl Default for Pending {
     fn default() -> Self {
         Pending {
             letters: HashMap::new(),
-            in_hand: HashSet::new(),
+            in_hand: BTreeSet::new(),
+            stalled: VecDeque::new(),
             chunks: HashMap::new(),
             partly: FairCache::new(PARTLY_MAX, PARTLY_IDLE_AFTER),
             in_flight_cost: FairBudget::new(IN_FLIGHT_COST_MAX),
@@ -139,7 +149,7 @@ impl Pending {
         let reached = self.partly.remove(&(source, letter.message)).unwrap_or_default();
         let id = self.next_id;
         self.next_id += 1;
-        self.letters.insert(id, Letter { source, letter, due: 0, failed: false, reached });
+        self.letters.insert(id, Letter { source, letter, due: 0, failed: false, is_untaken: false, reached });
         Some(id)
     }
 
@@ -169,7 +179,7 @@ impl Pending {
     /// Ends a letter that is answered by all its targets, or that all have from earlier tries.
     pub(crate) fn finish(&mut self, id: u64) -> Option<Finished> {
         let letter = self.letters.get(&id)?;
-        let fate = match (letter.failed, letter.source.at_least_once) {
+        let fate = match (letter.failed, letter.source.at_least_once || letter.is_untaken) {
             (false, _) => Fate::Delivered,
             (true, false) => Fate::Dropped,
             (true, true) => Fate::Failed,
@@ -196,6 +206,25 @@ impl Pending {
         self.letters.get(&id).is_some_and(|letter| letter.source.at_least_once)
     }
 
+    /// Returns the numbers in hand of a letter's queue if any chunk is stalled, and otherwise none.
+    pub(crate) fn in_flight_beside_stalled(&self, id: u64) -> Vec<SeqRange> {
+        let Some(Letter { source, .. }) = self.letters.get(&id).filter(|_| !self.stalled.is_empty()) else {
+            return Vec::new();
+        };
+        ranges::of(self.in_hand.range((*source, 0)..=(*source, u64::MAX)).map(|(_, number)| *number).collect())
+    }
+
+    /// Returns when the next stalled chunk is to be repeated.
+    pub(crate) fn next_stalled(&self) -> Option<Instant> {
+        self.stalled.front().map(|(due, _)| *due)
+    }
+
+    /// Removes a stalled chunk whose pause is over.
+    pub(crate) fn take_stalled(&mut self, now: Instant) -> Option<Chunk> {
+        self.next_stalled().filter(|due| *due <= now)?;
+        self.stalled.pop_front().map(|(_, chunk)| chunk)
+    }
+
     /// Notes that a letter goes into one more chunk.
     pub(crate) fn expect(&mut self, id: u64) {
         if let Some(letter) = self.letters.get_mut(&id) {
@@ -218,10 +247,11 @@ impl Pending {
         token
     }
 
-    /// Takes a group's answer, and returns what it brings about. `None`: nobody has asked.
+    /// Takes a group's answer, and returns what it brings about. `None`: nothing yet.
     pub(crate) fn answered(&mut self, token: u64, replies: &ChunkReplies) -> Option<Verdict> {
         let chunk = self.chunks.remove(&token)?;
         self.in_flight_cost.release(&chunk.vhost, chunk.cost);
+        let is_at_most_once = chunk.letters.first().is_some_and(|(id, _)| !self.is_at_least_once(*id));
         let (rejected, missing, undelivered): (&[_], &[_], &[_]) = match replies {
             ChunkReplies::Applied(answers) => match answers.first() {
                 Some(Answer::Reply(Reply::NotTaken { rejected, missing })) => (rejected, missing, &[]),
@@ -230,6 +260,11 @@ impl Pending {
             },
             ChunkReplies::AppliedUnanswered if chunk.again.is_some() => {
                 return Some(Verdict::Again(Chunk { is_repeat: true, ..chunk }));
+            }
+            // A node's memory may be gone for good.
+            ChunkReplies::Unavailable if is_at_most_once && chunk.group.local_node().is_none() => {
+                self.stalled.push_back((Instant::now() + STALLED_FOR, chunk));
+                return None;
             }
             ChunkReplies::AppliedUnanswered | ChunkReplies::Unavailable => Default::default(),
         };
@@ -240,8 +275,9 @@ impl Pending {
             let Some(letter) = self.letters.get_mut(&id) else { continue };
             let is_in =
                 |slots: &[SlotRange]| slots.iter().any(|range| slot >= range.first && slot - range.first < range.count);
-            // The queue has just ended. What must not be lost is routed anew.
-            let is_untaken = letter.source.at_least_once && targets.queues().nth(1).is_none() && is_in(missing);
+            // The queue has just ended, and may have a successor. The letter is routed anew.
+            let is_untaken = targets.queues().nth(1).is_none() && is_in(missing);
+            letter.is_untaken |= is_untaken;
             if is_lost || is_in(rejected) || is_untaken {
                 letter.failed = true;
             } else {

@@ -19,6 +19,8 @@ pub(super) struct Letters {
     pub(super) in_flight: Vec<SeqRange>,
     /// How far routing has come with the first, and the settings that it began with.
     pub(super) paused: Option<Box<(Routes, Settings)>>,
+    /// Set once this node's metadata is known to be no older than the letters.
+    pub(super) is_checked: bool,
 }
 
 /// All letters that wait. The windows of their queues bound them.
@@ -28,6 +30,8 @@ pub(super) struct Waiting {
     lines: VecDeque<(ShortStr, VecDeque<QueueId>)>,
     /// Has the queues that are in `lines`, and none without letters.
     letters: HashMap<QueueId, VecDeque<Letters>>,
+    /// The letters of the queues that wait for fresh metadata. They are in no line.
+    held: HashMap<QueueId, (ShortStr, VecDeque<Letters>)>,
 }
 
 impl Waiting {
@@ -57,12 +61,34 @@ impl Waiting {
         self.of(vhost, queue).push_front(letters);
     }
 
+    /// Gives a queue no turn until it is released.
+    pub(super) fn hold(&mut self, vhost: &ShortStr, queue: QueueId) {
+        let letters = self.letters.remove(&queue).unwrap_or_default();
+        self.lines.retain_mut(|(_, line)| {
+            line.retain(|other| *other != queue);
+            !line.is_empty()
+        });
+        self.held.insert(queue, (vhost.clone(), letters));
+    }
+
+    /// Lets a held queue go on, with its oldest letters checked.
+    pub(super) fn release(&mut self, queue: QueueId) {
+        let Some((vhost, mut letters)) = self.held.remove(&queue) else { return };
+        if let Some(oldest) = letters.front_mut() {
+            oldest.is_checked = true;
+            *self.of(&vhost, queue) = letters;
+        }
+    }
+
     /// Returns the virtual hosts that have letters waiting.
     pub(super) fn vhosts(&self) -> impl Iterator<Item = &ShortStr> {
         self.lines.iter().map(|(vhost, _)| vhost)
     }
 
     fn of(&mut self, vhost: &ShortStr, queue: QueueId) -> &mut VecDeque<Letters> {
+        if let Some((_, letters)) = self.held.get_mut(&queue) {
+            return letters;
+        }
         self.letters.entry(queue).or_insert_with(|| {
             match self.lines.iter_mut().rfind(|(known, _)| known == vhost) {
                 Some((_, line)) => line.push_back(queue),
@@ -81,7 +107,7 @@ mod tests {
     fn virtual_hosts_take_turns_and_one_without_room_is_skipped() {
         let mut waiting = Waiting::default();
         for (vhost, queue) in [("a", 1), ("a", 1), ("a", 2), ("b", 3), ("b", 4), ("c", 5)] {
-            let letters = Letters { left: VecDeque::new(), in_flight: Vec::new(), paused: None };
+            let letters = Letters { left: VecDeque::new(), in_flight: Vec::new(), paused: None, is_checked: false };
             waiting.push(&ShortStr::from_static(vhost), QueueId(queue), letters);
         }
         let mut drain = |stalled: &[u8]| -> Vec<u64> {

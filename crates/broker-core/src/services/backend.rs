@@ -15,6 +15,8 @@ pub(crate) struct Backend {
     pub(crate) groups: Arc<dyn Groups>,
     /// The metadata, as this node has applied it.
     pub(crate) metadata: Arc<dyn Metadata>,
+    /// Brings that metadata up to date.
+    pub(crate) barrier: Arc<super::metadata_barrier::MetadataBarrier>,
     /// What is counted over all nodes.
     pub(crate) counts: Arc<dyn Counts>,
     /// The routing table.

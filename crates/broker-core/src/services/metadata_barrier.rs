@@ -12,6 +12,7 @@ use metadata::{Command, Reply};
 use parking_lot::Mutex;
 use replication::{Metadata, MetadataUnavailable};
 use telemetry::TaskKind;
+use tokio::sync::oneshot;
 use types::QueueId;
 
 use super::mailbox::{Address, Completion, Mail, Mailbox};
@@ -43,16 +44,20 @@ struct State {
 }
 
 #[derive(Debug)]
-struct Waiting {
-    mailbox: Arc<Mailbox>,
-    to: Address,
-    operation: u64,
+enum Waiting {
+    Session { mailbox: Arc<Mailbox>, to: Address, operation: u64 },
+    Task(oneshot::Sender<bool>),
 }
 
 impl Waiting {
     fn tell(self, completion: Completion) {
-        let Waiting { mailbox, to, operation } = self;
-        mailbox.push(Mail::Completed { to, operation, completion, is_applied_everywhere: true });
+        match self {
+            Waiting::Session { mailbox, to, operation } => {
+                mailbox.push(Mail::Completed { to, operation, completion, is_applied_everywhere: true });
+            }
+            // The task may have ended.
+            Waiting::Task(sender) => _ = sender.send(completion.is_ok()),
+        }
     }
 }
 
@@ -70,7 +75,22 @@ impl MetadataBarrier {
         to: Address,
         operation: u64,
     ) {
-        let waiting = Waiting { mailbox: Arc::clone(mailbox), to, operation };
+        self.add(metadata, Waiting::Session { mailbox: Arc::clone(mailbox), to, operation });
+    }
+
+    /// Waits until this node knows what there is, however long no majority answers.
+    pub(crate) async fn pass(self: &Arc<Self>, metadata: &Arc<dyn Metadata>) {
+        loop {
+            let (sender, has_passed) = oneshot::channel();
+            self.add(metadata, Waiting::Task(sender));
+            if has_passed.await == Ok(true) {
+                return;
+            }
+            tokio::time::sleep(UNANSWERED_FOR).await;
+        }
+    }
+
+    fn add(self: &Arc<Self>, metadata: &Arc<dyn Metadata>, waiting: Waiting) {
         let mut state = self.0.lock();
         let is_unanswered = state.unanswered.is_some_and(|at| at.elapsed() < UNANSWERED_FOR);
         if is_unanswered || state.waiting.len() >= WAITING_MAX {

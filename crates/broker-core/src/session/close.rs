@@ -74,6 +74,7 @@ impl Session {
         self.consuming.end_all(shared, &mut self.endpoint);
         self.leave_state_queue(shared);
         for group in std::mem::take(&mut self.endpoint.holding) {
+            self.endpoint.excuse(shared, group);
             self.endpoint.chunk(shared, group).push(Command::CloseSession);
         }
     }

@@ -43,6 +43,7 @@ enum Phase {
     Prepare,
     PlainMessages,
     Decide,
+    Publish,
     /// The plain settlements go with it.
     Finish,
 }
@@ -142,6 +143,11 @@ impl Session {
                     Phase::Decide
                 }
                 Phase::Decide if !is_stopped => {
+                    commit.atomic.publish();
+                    self.submit_steps(cx.shared, &mut commit);
+                    Phase::Publish
+                }
+                Phase::Publish if !is_stopped => {
                     commit.atomic.finish();
                     self.submit_steps(cx.shared, &mut commit);
                     self.settle_committed(cx, &mut commit);
@@ -157,7 +163,7 @@ impl Session {
         let part = match commit.phase {
             Phase::Prepare => Part::Atomic,
             Phase::PlainMessages => Part::Plain,
-            Phase::Decide | Phase::Finish => return,
+            Phase::Decide | Phase::Publish | Phase::Finish => return,
         };
         while self.publishing.has_kept(part) && (cx.shared.has_room() || !commit.is_waiting()) {
             self.publishing.draft(cx, &mut self.endpoint, part);

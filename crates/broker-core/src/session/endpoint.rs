@@ -6,8 +6,10 @@ use std::{
     time::Duration,
 };
 
+use capabilities::Capability;
 use queue::{Command, Enqueue};
 use replication::AckOrder;
+use replication::injected_bugs;
 use tokio::time::Instant;
 use types::{Blob, ConsumerKey, GroupId, SessionId, ShortStr};
 
@@ -34,6 +36,8 @@ pub(crate) struct Endpoint {
     pub(crate) pauses_deliveries: bool,
     /// The client was told of an error; nothing that it sends counts any more.
     pub(crate) has_failed: bool,
+    /// The client's count of interruptions when the session was opened, or last acknowledged a message.
+    pub(crate) interruptions: u32,
     /// It was opened by [`Connection::open_link_session`](super::Connection::open_link_session).
     pub(crate) serves_link: bool,
     /// It was opened by [`Connection::open_tolerant_session`](super::Connection::open_tolerant_session).
@@ -65,6 +69,7 @@ impl Endpoint {
             is_draining: false,
             pauses_deliveries: false,
             has_failed: false,
+            interruptions: 0,
             serves_link: false,
             is_tolerant: false,
             reply_name: None,
@@ -75,6 +80,18 @@ impl Endpoint {
             last_publishes: 0,
             next_token: 0,
             is_busy: false,
+        }
+    }
+
+    /// Tells a group that the deliveries which fail next are not the client's fault, if the broker has interrupted it.
+    pub(crate) fn excuse(&mut self, shared: &mut Shared, group: GroupId) {
+        let client = &shared.client;
+        let is_interrupted = self.interruptions != client.interruptions || client.is_evicted();
+        if is_interrupted
+            && client.services.metadata().read().has(Capability::NodeLoss)
+            && !injected_bugs::interruption_counts()
+        {
+            self.chunk(shared, group).excuse();
         }
     }
 

@@ -196,6 +196,8 @@ impl Session {
 
     /// Ends a consumer whose client did not ask for that.
     fn cancelled(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32, reason: CancelReason) {
+        // Many clients answer a cancellation by closing the channel.
+        cx.shared.client.note_interruption();
         if self.endpoint.is_open {
             match reason {
                 CancelReason::TakenOver => cx.protocol.taken_over(self.endpoint.number),

@@ -331,7 +331,10 @@ impl Session {
     }
 }
 
-pub(super) fn note_failure(shared: &Shared, failure: &Failure) {
+pub(super) fn note_failure(shared: &mut Shared, failure: &Failure) {
+    if failure.is_interruption() {
+        shared.client.note_interruption();
+    }
     metrics::client_error();
     if failure.is_denial {
         audit::access_refused(&shared.client.who(), &failure.text);

@@ -49,6 +49,8 @@ pub(crate) struct ChunkDraft {
     pub(crate) publish_cost: usize,
     /// Set if the client waits for its answers, whatever its commands are.
     is_awaited: bool,
+    /// Set if it has a [`Command::NodeLoss`].
+    is_excused: bool,
 }
 
 impl Outbox {
@@ -129,6 +131,7 @@ impl ChunkDraft {
             open_runs: OpenRuns::default(),
             publish_cost: 0,
             is_awaited: false,
+            is_excused: false,
         }
     }
 
@@ -226,6 +229,13 @@ impl ChunkDraft {
         }
     }
 
+    /// Keeps the deliveries that fail from here on from being counted.
+    pub(crate) fn excuse(&mut self) {
+        if !std::mem::replace(&mut self.is_excused, true) {
+            self.push(Command::NodeLoss);
+        }
+    }
+
     /// Adds credit that a consumer is granted.
     pub(crate) fn credit(&mut self, queue: QueueId, number: u32, up_to: u64) {
         self.commands.push(Command::Credit { queue, number, up_to });
@@ -259,6 +269,7 @@ fn settle_command(disposition: Disposition, queue: QueueId, number: u32, ranges:
         Disposition::Discard => Command::Discard { queue, number, ranges },
         Disposition::Decline { failed } => Command::Decline { queue, number, ranges, failed },
         Disposition::Requeue { failed } => Command::Return { queue, number, ranges, failed },
+        Disposition::Abandon => Command::Return { queue, number, ranges, failed: true },
     }
 }
 
@@ -271,6 +282,7 @@ fn ranges_of(
 ) -> Option<&mut Vec<SeqRange>> {
     let (q, n, ranges) = match (command, disposition) {
         (Command::Settle { queue, number, ranges }, Disposition::Ack)
+        | (Command::Return { queue, number, ranges, failed: true }, Disposition::Abandon)
         | (Command::Discard { queue, number, ranges }, Disposition::Discard) => (queue, number, ranges),
         (Command::Return { queue, number, ranges, failed }, Disposition::Requeue { failed: f }) if *failed == f => {
             (queue, number, ranges)

@@ -194,6 +194,9 @@ pub enum Disposition {
         /// Set if the delivery counts as failed.
         failed: bool,
     },
+    /// They go back without a word of the client. That is a failed delivery, unless the broker has
+    /// [interrupted](crate::Client::note_interruption) the client.
+    Abandon,
 }
 
 impl From<Disposition> for SettlementKind {
@@ -203,6 +206,7 @@ impl From<Disposition> for SettlementKind {
             Disposition::Discard => SettlementKind::Discard,
             Disposition::Requeue { failed } => SettlementKind::Return { failed },
             Disposition::Decline { failed } => SettlementKind::Decline { failed },
+            Disposition::Abandon => SettlementKind::Return { failed: true },
         }
     }
 }

@@ -6,6 +6,7 @@
 //! [metadata barrier](crate::services::metadata_barrier)), and tries again. Without a majority the client is told that
 //! instead.
 
+use replication::injected_bugs;
 use types::SeqRange;
 
 use super::{
@@ -95,7 +96,9 @@ pub(crate) fn is_in_doubt(cx: &Context<'_, impl Protocol>, publish: &Publish) ->
 /// of takes it.
 fn is_told(publish: &Publish) -> bool {
     let is_reply = publish.exchange.is_empty() && reply_to::is_reserved(publish.routing_key.as_bytes());
-    (publish.mandatory || publish.confirm_seq.is_some()) && !publish.transactional && !is_reply
+    let is_answered = publish.mandatory || publish.confirm_seq.is_some();
+    let is_told = if publish.transactional { !injected_bugs::stale_route_in_commit() } else { is_answered };
+    is_told && !is_reply
 }
 
 impl Session {
@@ -140,6 +143,7 @@ impl Session {
         self.waits_no_more(cx.shared, retry.bytes());
         match retry {
             Retry::Publish(Publish { confirm_seq: Some(number), .. }) => {
+                cx.shared.client.note_interruption();
                 if self.endpoint.is_open {
                     cx.protocol.confirm(self.endpoint.number, SeqRange::one(*number), false);
                 }

@@ -335,3 +335,46 @@ async fn a_history_that_a_client_publishes_means_nothing() {
     client.consume("dead", "d").await;
     assert_eq!(next_dead(&mut client).await, ("x".into(), "rejected".into(), 1));
 }
+
+async fn let_tasks_run() {
+    for _ in 0..10 {
+        tokio::task::yield_now().await;
+    }
+}
+
+#[tokio::test]
+async fn a_letter_is_unroutable_only_by_fresh_metadata() {
+    let (fake, broker) = Fake::start();
+    let queue = declare(&fake, "q", &[("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead")]);
+    let mut client = Client::connect(&broker).await;
+    fake.hold_metadata();
+    client.send(1, queue_methods::Declare { queue: short("dead"), durable: true, ..Default::default() });
+    client.heard_so_far().await;
+    for number in [1, 2] {
+        tell(&broker, queue, vec![died(number, DeathReason::Expired, "k", "x")]);
+        let_tasks_run().await;
+    }
+    fake.apply_proposals(1);
+    client.expect::<queue_methods::DeclareOk>().await;
+    fake.release_metadata();
+    told(&fake).await;
+    assert_eq!(client.declare("dead").await.message_count, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn at_most_once_repeats_an_unanswered_letter_under_its_number_also_behind_later_ones() {
+    let (fake, broker) = Fake::start();
+    fake.adopt_latest_format();
+    let mut client = Client::connect(&broker).await;
+    client.declare("dead").await;
+    let queue = declare(&fake, "q", &[("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead")]);
+    fake.hold();
+    tell(&broker, queue, vec![died(1, DeathReason::Expired, "k", "x")]);
+    let_tasks_run().await;
+    fake.fail_held();
+    fake.release();
+    tell(&broker, queue, vec![died(2, DeathReason::Expired, "k", "x")]);
+    assert_eq!(told(&fake).await, [settled(queue, 2, 2)]);
+    assert_eq!(told(&fake).await, [settled(queue, 1, 1)]);
+    assert_eq!(client.declare("dead").await.message_count, 2);
+}

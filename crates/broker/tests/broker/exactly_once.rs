@@ -185,3 +185,63 @@ async fn a_job_that_is_published_again_after_its_ack_is_no_duplicate() {
     client.work();
     assert_eq!(depth(&broker, "q").await, 2);
 }
+
+#[tokio::test]
+async fn an_input_is_released_only_when_its_output_is_in_place() {
+    let (fake, broker, mut client) = worker().await;
+    fake.adopt_latest_format();
+    fake.clear_log();
+    client.send(1, tx::Commit {});
+    client.expect::<tx::CommitOk>().await;
+    let finishes = fake.log().into_iter().flat_map(|chunk| chunk.commands).filter_map(|command| match command {
+        ::queue::Command::Transaction(step) => match *step {
+            ::queue::TransactionStep::Finish(finish) => Some(finish.keeps_locks),
+            _ => None,
+        },
+        _ => None,
+    });
+    assert_eq!(finishes.collect::<Vec<_>>(), [true, false]);
+    assert_eq!((depth(&broker, "in").await, depth(&broker, "out").await), (0, 1));
+}
+
+#[tokio::test]
+async fn only_a_client_that_the_broker_has_left_alone_fails_a_delivery() {
+    for (ending, left) in [("rollback", 1), ("operator", 1), ("client", 0)] {
+        let (fake, broker) = Fake::start();
+        fake.adopt_latest_format();
+        let mut client = Client::connect(&broker).await;
+        declare(&mut client, "in", &[("x-delivery-limit", FieldValue::I32(0))]).await;
+        declare(&mut client, "out", &[("x-max-length", FieldValue::I32(0)), ("x-overflow", text("reject-publish"))])
+            .await;
+        client.publish("", "in", "job");
+        client.send(1, tx::Select {});
+        client.expect::<tx::SelectOk>().await;
+        client.send(1, basic::Get { queue: short("in"), no_ack: false });
+        client.hear().await;
+        if ending == "rollback" {
+            client.publish("", "out", "result");
+            client.send(1, tx::Commit {});
+        } else if ending == "operator" {
+            broker.close_connections("maintenance");
+        }
+        client.heard_so_far().await;
+        drop(client);
+        assert_eq!(depth(&broker, "in").await, left, "{ending}");
+    }
+}
+
+#[tokio::test]
+async fn a_commit_reaches_a_queue_that_this_node_had_not_heard_of() {
+    let (fake, broker, mut client) = worker().await;
+    let mut declarer = Client::connect(&broker).await;
+    fake.hold_metadata();
+    declarer.send(1, queue::Declare { queue: short("late"), durable: true, ..Default::default() });
+    declarer.heard_so_far().await;
+    client.publish("", "late", "result");
+    client.send(1, tx::Commit {});
+    assert!(client.heard_so_far().await.is_empty());
+    fake.release_metadata();
+    declarer.expect::<queue::DeclareOk>().await;
+    client.expect::<tx::CommitOk>().await;
+    assert_eq!(depth(&broker, "late").await, 1);
+}

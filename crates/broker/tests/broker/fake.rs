@@ -143,6 +143,20 @@ impl Fake {
         }
     }
 
+    /// Switches the metadata and all groups to the latest data format.
+    pub(crate) fn adopt_latest_format(&self) {
+        self.change(metadata::Command::adopt(DataFormat::LATEST));
+        for group in self.shards() {
+            self.submit(
+                group,
+                SessionId::default(),
+                0,
+                vec![Command::AdoptFormat(DataFormat::LATEST)],
+                Blob::default(),
+            );
+        }
+    }
+
     /// Another node has so many more under a name.
     pub(crate) fn count_elsewhere(&self, name: &[u8], by: i64) {
         self.add(name, by);
@@ -438,6 +452,7 @@ impl Fake {
                 continue;
             }
             let messages = delivery.messages.iter().take(part).map(|message| DeliveredRecord {
+                is_interrupted: message.is_interrupted,
                 is_lost: self.record(group, message.message).is_empty(),
                 record: self.record(group, message.message),
                 redelivered: message.redelivered,

@@ -149,3 +149,16 @@ async fn the_next_single_active_consumer_begins_with_the_reserve_of_the_last() {
     client.ack(0, true);
     take(&mut second, 400..MESSAGES).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn requeued_messages_come_again_before_the_reserve() {
+    let mut rig = Rig::start(false).await;
+    let mut client = rig.fast_consumer().await;
+    client.send(1, basic::Nack { delivery_tag: 0, multiple: true, requeue: true });
+    for number in 300..400 {
+        let (deliver, body) = client.expect_delivery().await;
+        assert_eq!((body, deliver.redelivered), (number.to_string(), true));
+    }
+    client.ack(0, true);
+    take(&mut client, 400..500).await;
+}

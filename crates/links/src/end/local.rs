@@ -88,7 +88,7 @@ impl Local {
             }
             self.results.move_events(events);
             if let Some(error) = self.results.error.take() {
-                self.connection.close_session(CHANNEL);
+                self.close_session();
                 (self.results, self.is_consuming) = (Results::default(), false);
                 if matches!(error, Error::Refused { .. }) {
                     self.connection.open_link_session(CHANNEL).map_err(Error::lost)?;
@@ -226,9 +226,17 @@ impl Requests for Local {
     }
 }
 
+impl Local {
+    /// Ends the session. A link that stops has not failed on its messages.
+    fn close_session(&mut self) {
+        self.connection.client_mut().note_interruption();
+        self.connection.close_session(CHANNEL);
+    }
+}
+
 impl Drop for Local {
     fn drop(&mut self) {
-        self.connection.close_session(CHANNEL);
+        self.close_session();
         self.connection.close(&mut self.results);
         self.connection.flush(&mut self.results);
     }

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     app::App,
-    statistics::{EMPTY_QUEUE_BYTES, depths::Depth, lag},
+    statistics::{EMPTY_QUEUE_BYTES, Levels, depths::Depth, lag},
     view::LostMajorityView,
 };
 
@@ -35,6 +35,9 @@ const OF_DEPTHS: [&str; 3] = ["queue_coarse_metrics", "queue_consumer_count", "q
 pub(crate) fn write(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelection, connections: Vec<Connection>) {
     if wanted.has_any(&OF_DEPTHS) {
         write_queues(app, text, prefix, wanted);
+    }
+    if wanted.has(objects::QUEUE_FATES.name) && !app.statistics.is_starting() {
+        write_fates(app, text, prefix, wanted);
     }
     if wanted.has_any(&["queue_delivery_metrics", "exchange_metrics"]) {
         write_activity(app, text, prefix, wanted);
@@ -95,6 +98,31 @@ fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelecti
         objects::QUEUE_SAMPLES.write(text, prefix, &samples);
     }
     objects::QUEUE_INFO.write(text, prefix, &infos);
+}
+
+fn write_fates(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelection) {
+    let (led, mut found) = (figures::led(&*app.view), Vec::new());
+    app.view.visit_queues(&mut |group, queue, stats| {
+        let fates = Levels::from(stats).fates().filter(|_| led.contains(&group));
+        found.extend(fates.map(|fates| (group, queue, fates)));
+    });
+    let (mut rows, mut discards) = (Vec::new(), Vec::new());
+    for some in found.chunks(LOOKED_UP_AT_ONCE) {
+        let machine = app.broker.read_metadata();
+        for (group, queue, fates) in some {
+            let Some(queue) = named(&machine, *queue, wanted) else { continue };
+            if queue.is_stream() || queue.is_state() || (!queue.is_local() && queue.group != *group) {
+                continue;
+            }
+            let of_queue = queue_labels(queue);
+            for (reason, count) in fates.discarded.by_reason() {
+                discards.push(Row { labels: format!("{of_queue},{}", labels(&[("reason", reason)])), of: count });
+            }
+            rows.push(Row { labels: of_queue, of: *fates });
+        }
+    }
+    objects::QUEUE_FATES.write(text, prefix, &rows);
+    objects::QUEUE_DISCARDS.write(text, prefix, &discards);
 }
 
 fn sample(app: &App, queue: &Queue, depth: &Depth) -> objects::QueueSample {

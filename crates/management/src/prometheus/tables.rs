@@ -46,6 +46,7 @@ pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
     let queues = [&objects::QUEUE_DEPTHS, &objects::QUEUE_CONSUMERS, &objects::QUEUES];
     let clients = clients::CONNECTION_BYTES.metrics().chain(clients::CONNECTIONS.metrics());
     let objects = queues.into_iter().flat_map(|family| family.metrics()).chain(objects::QUEUE_SAMPLES.metrics());
+    let objects = objects.chain(objects::QUEUE_FATES.metrics()).chain(objects::QUEUE_DISCARDS.metrics());
     let objects = objects.chain(objects::QUEUE_INFO.metrics()).chain(deliveries.into_iter().flat_map(|f| f.metrics()));
     vec![
         ("Node resources and queues", node::OWN.metrics().chain(node::OWN_ALARMS.metrics()).collect()),

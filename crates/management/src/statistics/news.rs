@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use api_documents::{Discarded, Fates};
 use broker_core::statistics::{Activity, Churn};
 use queue::QueueStats;
 use serde::{Deserialize, Serialize};
@@ -74,6 +75,9 @@ pub(crate) struct Levels {
     /// The time at which the oldest message became ready. Unit: milliseconds since the Unix epoch.
     #[serde(rename = "ha", default, skip_serializing_if = "Option::is_none")]
     pub(crate) head_arrival: Option<u64>,
+    /// The messages that were consumed, and those that were discarded for each reason. Older versions report none.
+    #[serde(rename = "f", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) gone: Option<[u64; 8]>,
 }
 
 impl Levels {
@@ -85,6 +89,17 @@ impl Levels {
     /// Returns the size of the messages in all states.
     pub(crate) fn bytes(&self) -> u64 {
         self.ready_bytes + self.unacked_bytes + self.delayed_bytes + self.dead_letter_bytes
+    }
+
+    /// Returns the fate of all messages of a queue that is no stream.
+    pub(crate) fn fates(&self) -> Option<Fates> {
+        let [consumed, rejected, expired, maxlen, delivery_limit, purged, duplicate, offline] = self.gone?;
+        Some(Fates {
+            published: self.enqueued + duplicate + offline,
+            consumed,
+            held: self.ready + self.unacked + self.delayed,
+            discarded: Discarded { rejected, expired, maxlen, delivery_limit, purged, duplicate, offline },
+        })
     }
 
     /// Returns the age of the oldest message. Unit: seconds.
@@ -110,7 +125,9 @@ impl From<&Counts> for Activity {
 
 impl From<&QueueStats> for Levels {
     fn from(stats: &QueueStats) -> Self {
+        let QueueStats { settled, discarded, expired, dropped, given_up, purged, duplicates, offline, .. } = *stats;
         Levels {
+            gone: Some([settled, discarded, expired, dropped, given_up, purged, duplicates, offline]),
             ready: stats.ready,
             unacked: stats.unacked,
             ready_bytes: stats.ready_bytes,
@@ -146,6 +163,16 @@ mod tests {
     use broker_core::statistics::Count;
 
     use super::*;
+
+    #[test]
+    fn the_fates_add_up_to_what_was_published() {
+        let held = QueueStats { ready: 1, unacked: 2, delayed: 4, enqueued: 511, ..QueueStats::default() };
+        let died =
+            QueueStats { settled: 8, discarded: 16, expired: 32, dropped: 64, given_up: 128, purged: 256, ..held };
+        let fates = Levels::from(&QueueStats { duplicates: 512, offline: 1024, ..died }).fates().unwrap();
+        assert_eq!((fates.published, fates.consumed, fates.held), (2047, 8, 7));
+        assert_eq!(fates.discarded.by_reason().map(|(_, count)| count), [16, 32, 64, 128, 256, 512, 1024]);
+    }
 
     #[test]
     fn news_of_other_versions_are_understood() {

@@ -23,9 +23,17 @@ pub(super) fn to_wire(step: &TransactionStep) -> Transaction {
             let groups = queues.iter().map(|(group, queues)| wire::Group { group: group.0, queues: numbers(queues) });
             (*id, Step::Decide(wire::Decide { groups: groups.collect() }))
         }
-        TransactionStep::Finish(Finish { id, is_commit, queues, budget }) => {
+        TransactionStep::Finish(Finish { id, is_commit, queues, budget, keeps_locks }) => {
             let budget = u32::try_from(*budget).unwrap_or(u32::MAX);
-            (*id, Step::Finish(wire::Finish { is_commit: *is_commit, queues: numbers(queues), budget }))
+            (
+                *id,
+                Step::Finish(wire::Finish {
+                    is_commit: *is_commit,
+                    queues: numbers(queues),
+                    budget,
+                    keeps_locks: *keeps_locks,
+                }),
+            )
         }
         TransactionStep::Resolve(id) => (*id, Step::Resolve(Nothing {})),
         TransactionStep::Forget(id) => (*id, Step::Forget(Nothing {})),
@@ -60,9 +68,9 @@ pub(super) fn from_wire(message: Transaction) -> Result<TransactionStep, DecodeE
             let queues = groups.into_iter().map(|one| (GroupId(one.group), ids(one.queues))).collect();
             TransactionStep::Decide(Decision { id, queues })
         }
-        Step::Finish(wire::Finish { is_commit, queues, budget }) => {
+        Step::Finish(wire::Finish { is_commit, queues, budget, keeps_locks }) => {
             let budget = usize::try_from(budget).unwrap_or(usize::MAX);
-            TransactionStep::Finish(Finish { id, is_commit, queues: ids(queues), budget })
+            TransactionStep::Finish(Finish { id, is_commit, queues: ids(queues), budget, keeps_locks })
         }
         Step::Resolve(_) => TransactionStep::Resolve(id),
         Step::Forget(_) => TransactionStep::Forget(id),

@@ -44,7 +44,14 @@ fn transactions_and_keys_are_written_and_read_as_ever() {
         Command::Attach { queue, number: 1, options: ConsumerOptions { prefetch: 9, ..ConsumerOptions::default() } },
         TransactionStep::Commit(changes(0)).into(),
         TransactionStep::Prepare(header(1), changes(1)).into(),
-        TransactionStep::Finish(Finish { id: id(1), is_commit: true, queues: vec![queue], budget: 100 }).into(),
+        TransactionStep::Finish(Finish {
+            id: id(1),
+            is_commit: true,
+            queues: vec![queue],
+            budget: 100,
+            keeps_locks: false,
+        })
+        .into(),
         TransactionStep::Forget(id(1)).into(),
         Command::Inspect { queue },
         TransactionStep::Resolve(id(2)).into(),
@@ -56,4 +63,37 @@ fn transactions_and_keys_are_written_and_read_as_ever() {
     let machine = golden_entry("format-4-transactions.bin", Chunk { slots: 3, session, commands, ..Chunk::default() });
     let stats = machine.stats(queue).unwrap();
     assert_eq!((stats.ready, stats.unacked, stats.deduplication_keys, machine.live_messages()), (1, 1, 2, 3));
+}
+
+#[test]
+fn interruptions_doubts_and_kept_locks_are_written_and_read_as_ever() {
+    let (queue, offline, session) = (QueueId(5), QueueId(6), SessionId { node: NodeId(1), serial: 2 });
+    let id = TransactionId { node: NodeId(1), serial: 1 };
+    let runs = [queue, offline].map(|queue| EnqueueRun { queue, count: 2, ..EnqueueRun::default() }).into();
+    let consumer = ConsumerKey { session, number: 1 };
+    let settlement = Settlement { queue, consumer, kind: SettlementKind::Settle, ranges: vec![SeqRange::one(1)] };
+    let header = TransactionHeader { id, groups: vec![GroupId(1)], ..TransactionHeader::default() };
+    let single = QueueConfig { single_active_consumer: true, message_ttl_ms: Some(7), ..QueueConfig::default() };
+    let commands = vec![
+        Command::AdoptFormat(DataFormat::V5),
+        Command::Resume,
+        Command::DoubtClock { latest: Timestamp(1 << 50) },
+        Command::CreateQueue { queue, config: single },
+        Command::CreateQueue {
+            queue: offline,
+            config: QueueConfig { offline: queue::Offline::DropAll, ..QueueConfig::default() },
+        },
+        Command::Attach { queue, number: 1, options: ConsumerOptions { prefetch: 9, ..ConsumerOptions::default() } },
+        Command::Enqueue(Enqueue { first_slot: 0, sizes: vec![7, 7], runs, source: None }),
+        Command::Inspect { queue },
+        TransactionStep::Prepare(header, Changes { settlements: vec![settlement], ..Changes::default() }).into(),
+        TransactionStep::Finish(Finish { id, is_commit: true, queues: vec![queue], budget: 9, keeps_locks: true })
+            .into(),
+        Command::NodeLoss,
+        Command::CloseSession,
+    ];
+    let machine = golden_entry("format-5-doubts.bin", Chunk { slots: 2, session, commands, ..Chunk::default() });
+    let stats = machine.stats(queue).unwrap();
+    assert_eq!((stats.ready, stats.unacked, machine.stats(offline).unwrap().offline), (1, 1, 2));
+    assert_eq!(machine.data_format(), DataFormat::V5);
 }

@@ -73,12 +73,12 @@ impl Amqp10Connection {
     }
 
     /// Drops the outcomes of a transaction. The client holds the deliveries again, unless it has settled them: those go
-    /// back to their queue as failed.
-    pub(super) fn undo(&mut self, settlements: Vec<Settlement>) {
+    /// back to their queue.
+    pub(super) fn undo(&mut self, settlements: Vec<Settlement>, disposition: Disposition) {
         for Settlement { link, seqs, receipt, .. } in settlements {
             let has_lost = self.has_lost_deliveries(link);
             if !receipt.is_some_and(|receipt| self.wire.conn.reopen(receipt)) && !has_lost {
-                self.settle(link, [seqs], Disposition::Requeue { failed: true }, false);
+                self.settle(link, [seqs], disposition, false);
             }
             self.leave_transaction(link);
         }
@@ -203,8 +203,13 @@ impl Amqp10Connection {
         let Some(transaction) = self.transactions.all.remove(&id) else { return };
         let Discharge { seq, enlisted, error, .. } = transaction.discharge.unwrap_or_default();
         let link = transaction.coordinator;
-        self.undo(enlisted);
-        self.undo(transaction.settlements);
+        let mut disposition = Disposition::Requeue { failed: true };
+        if error.is_some() {
+            self.core.client_mut().note_interruption();
+            disposition = Disposition::Abandon;
+        }
+        self.undo(enlisted, disposition);
+        self.undo(transaction.settlements, disposition);
         self.keep_or_close(link, transaction.channel);
         match error {
             // Qpid JMS reports any rejected commit as rolled back, and an application would repeat it.

@@ -10,8 +10,9 @@ pub(super) fn apply(machine: &mut Machine, id: QueueId, config: &QueueConfig, ou
     if machine.ended.contains(&id) {
         return Reply::Refused(Refusal::NoSuchQueue);
     }
+    let latest = machine.latest_time();
     if let Entry::Vacant(place) = machine.queues.entry(id) {
-        place.insert(Arc::new(Queue::new(config.clone(), machine.time)));
+        place.insert(Arc::new(Queue::new(config.clone(), latest)));
     }
     // Registers its deadline; and one that was here may just have come to its end.
     match machine.with_queue(id, out, |_, _| ()) {

@@ -8,11 +8,11 @@ use super::Scope;
 
 pub(super) fn apply(machine: &mut Machine, scope: &Scope, queue: QueueId, number: u32, out: &mut Outcome) -> Reply {
     let key = scope.consumer(number);
-    let detached = machine.with_queue(queue, out, |state, work| {
+    let consumers = machine.with_queue(queue, out, |state, work| {
         state.detach(&key, work);
-        (state.consumers.attached(), state.end.is_some())
+        state.consumers.attached()
     });
+    let queue_ended = consumers.is_some() && machine.has_ended(queue);
     // A queue that is gone has no consumers: cancelling one of its is no error.
-    let (consumers, queue_ended) = detached.unwrap_or_default();
-    Reply::Detached { consumers, queue_ended }
+    Reply::Detached { consumers: consumers.unwrap_or_default(), queue_ended }
 }

@@ -21,6 +21,7 @@ pub(super) fn apply(
         if evicts {
             let others = state.cancelled(queue).filter(|other| other.consumer.session != consumer.session);
             work.cancelled.extend(others.map(|other| Cancelled { reason: CancelReason::TakenOver, ..other }));
+            work.is_node_loss |= work.format.has(Capability::Interruptions);
             for session in state.sessions().into_iter().filter(|session| *session != consumer.session) {
                 state.close_session(session, work);
             }

@@ -5,6 +5,6 @@ use types::QueueId;
 use crate::{Machine, Outcome, Reply};
 
 pub(super) fn apply(machine: &mut Machine, queue: QueueId, out: &mut Outcome) -> Reply {
-    machine.with_queue(queue, out, |state, work| state.touch(work.now));
+    machine.with_queue(queue, out, |state, work| state.touch(work.latest));
     Reply::Done
 }

@@ -154,7 +154,7 @@ impl Queue {
     fn cancel_owner(&mut self, id: &ShortStr, reason: CancelReason, work: &mut Work<'_>) {
         let Some(keyed) = &mut self.keyed else { return };
         let Some(consumer) = keyed.clients.owner_of(id) else { return };
-        keyed.clients.disown(consumer, work.now);
+        keyed.clients.disown(consumer, work.now, work.latest);
         work.cancelled.push(Cancelled { consumer, queue: work.id, reason });
         // All else that was due has been done before this command.
         let mut budget = u64::MAX;

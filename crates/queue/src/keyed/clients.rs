@@ -205,8 +205,10 @@ impl Clients {
     }
 
     /// Starts the delay of an owner's will and the expiry of its session.
-    pub(crate) fn disown(&mut self, owner: ConsumerKey, now: Timestamp) {
-        self.change(owner, |client| client.presence = Presence::Away { since: now });
+    pub(crate) fn disown(&mut self, owner: ConsumerKey, now: Timestamp, latest: Timestamp) {
+        // A will does not wait for the later clock. Its session's expiry is postponed when it is published.
+        let since = |client: &ClientState| if client.will.is_some() { now } else { latest };
+        self.change(owner, |client| client.presence = Presence::Away { since: since(client) });
     }
 
     /// Sets and removes notes of an owner. Returns false, and changes nothing, if there may be no room for them.

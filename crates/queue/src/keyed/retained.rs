@@ -76,7 +76,7 @@ impl Retention {
             return false;
         }
         self.remove(key.clone(), work);
-        let expires_at = ttl_ms.map_or(NEVER, |ms| work.now.plus_ms(ms));
+        let expires_at = ttl_ms.map_or(NEVER, |ms| work.latest.plus_ms(ms));
         record.is_none_or(|record| self.insert(key, Retained { record, expires_at }))
     }
 

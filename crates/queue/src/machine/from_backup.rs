@@ -77,7 +77,13 @@ impl Machine {
         let mut commands = Vec::new();
         for prepared in self.prepared() {
             let id = prepared.header.id;
-            let finish = Finish { id, is_commit: is_committed(id), queues: prepared.queues, budget: usize::MAX };
+            let finish = Finish {
+                id,
+                is_commit: is_committed(id),
+                queues: prepared.queues,
+                budget: usize::MAX,
+                keeps_locks: false,
+            };
             commands.push(TransactionStep::Finish(finish).into());
         }
         if !commands.is_empty() {

@@ -1,9 +1,10 @@
 //! The work of a queue that becomes due as time passes.
 
+use capabilities::Capability;
 use types::Timestamp;
 
 use super::{Queue, Work};
-use crate::{EndReason, lanes::Lanes, machine::NEVER};
+use crate::{EndReason, injected_bugs, lanes::Lanes, machine::NEVER};
 
 /// Returns a budget that never runs out, for work that must be complete before the command continues.
 pub(crate) fn unlimited_budget() -> u64 {
@@ -28,6 +29,34 @@ impl Queue {
         }
         self.consumers.refresh_timeouts();
         self.due_at = self.next_due();
+    }
+
+    /// Puts off the queue's own end while it owes dead letters, and lets it come once they are forwarded.
+    #[inline]
+    pub(crate) fn await_letters(&mut self, work: &Work<'_>) {
+        if self.end.is_none() && !self.awaits_letters {
+            return;
+        }
+        let is_patient = work.format.has(Capability::PatientExpiry) && !injected_bugs::impatient_expiry();
+        self.awaits_letters = is_patient && self.owes_letters(work.now);
+        if !self.awaits_letters {
+            return self.lower_due(self.lease_end());
+        }
+        if self.end.take() == Some(EndReason::LastConsumer) {
+            // A lease that has run out ends the queue unless it has a consumer again.
+            self.leases = Some(Box::default());
+        }
+        if self.due_at <= work.now {
+            self.due_at = self.next_due();
+        }
+    }
+
+    /// Returns whether dead letters wait, or messages may be due to become some.
+    fn owes_letters(&self, now: Timestamp) -> bool {
+        let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
+        let is_overdue = self.all_lanes().map(Lanes::next_expiry).fold(delayed, Timestamp::min) <= now;
+        let (letters, _) = self.dead_waiting();
+        self.config.dead_letter.is_some() && (letters > 0 || is_overdue)
     }
 
     /// When something is due next in this queue.
@@ -57,7 +86,7 @@ impl Queue {
 
     /// When the queue ends unless somebody uses it.
     pub(super) fn lease_end(&self) -> Timestamp {
-        if self.consumers.attached() > 0 || self.config.retention().is_some() {
+        if self.consumers.attached() > 0 || self.awaits_letters || self.config.retention().is_some() {
             return NEVER;
         }
         let of_config = self.config.expires_ms.map_or(NEVER, |ms| self.used_at.plus_ms(ms));

@@ -1,5 +1,6 @@
 //! How published messages come into a queue.
 
+use capabilities::Capability;
 use types::MessageRef;
 
 use super::{Queue, Work, unlimited_budget};
@@ -47,7 +48,13 @@ impl Queue {
             Offline::DropAll => true,
         };
         if needs_consumer && self.consumers.attached() == 0 {
-            return pieces.for_each(|piece| work.releaser.release(piece.index, piece.count));
+            for piece in pieces {
+                if work.format.has(Capability::WholeCounts) {
+                    self.unstored.get_or_insert_default().offline += u64::from(piece.count);
+                }
+                work.releaser.release(piece.index, piece.count);
+            }
+            return;
         }
         let Some(key) = options.key.filter(|_| self.config.deduplication.is_some()) else {
             return self.add(pieces, options, &mut admission, work);
@@ -82,11 +89,18 @@ impl Queue {
         }
         let ttl_ms = self.ttl_ms(options.ttl_ms);
         self.note_arrival(work);
-        let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| work.now.plus_ms(ttl_ms));
+        // A time to live of zero needs no clock.
+        let start = if ttl_ms.is_some_and(|ttl_ms| ttl_ms > 0) { work.latest } else { work.now };
+        if start > work.now {
+            // The queue must not end before the message only because of its later start.
+            self.touch(start.max(self.used_at));
+        }
+        let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| start.plus_ms(ttl_ms));
         let priority = self.config.effective_priority(options.priority);
         let pieces = pieces.map(|piece| Piece { expires_at, priority, ..piece });
-        let due = options.delay.due(work.now);
-        if due > work.now {
+        if options.delay.due(work.now) > work.now {
+            // The time to live begins when the delay ends.
+            let due = options.delay.due(start);
             pieces.for_each(|piece| self.park(&piece, due, options.ttl_ms));
             return;
         }

@@ -133,7 +133,7 @@ impl Queue {
         }
         let was_waiting = index.waits_for_labels;
         index.waits_for_labels = index.would_overtake(&self.lanes);
-        if self.config.is_paused || index.waits_for_labels {
+        if self.is_halted() || index.waits_for_labels {
             index.clear_pending();
         } else if was_waiting {
             index.mark_all_pending();

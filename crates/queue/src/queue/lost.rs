@@ -1,7 +1,9 @@
 //! Messages whose bodies no replica has: they are withheld until a copy turns up, or an operator drops them.
 
+use capabilities::Capability;
+
 use super::{Queue, Work, unlimited_budget};
-use crate::{Reference, held::Taken, lanes::Portion, live::Releaser, machine::NEVER};
+use crate::{Reference, held::Taken, lanes::Portion, machine::NEVER};
 
 impl Queue {
     /// Returns the log index of each withheld message and dead letter.
@@ -53,15 +55,17 @@ impl Queue {
         self.lower_due(self.next_due());
     }
 
-    /// Drops the withheld messages. Returns their number.
-    pub(super) fn purge_withheld(&mut self, releaser: &mut Releaser<'_>) -> u64 {
-        if self.withheld().next().is_none() {
+    /// Drops the delayed messages; before data format 5 only the withheld ones. Returns their number.
+    pub(super) fn purge_delayed(&mut self, work: &mut Work<'_>) -> u64 {
+        let purges_all = work.format.has(Capability::WholeCounts);
+        if !purges_all && self.withheld().next().is_none() {
             return 0;
         }
         let mut purged = 0;
         for (due, message, is_new) in self.delayed.take().iter().flat_map(|delayed| delayed.iter()) {
-            if due == NEVER && !is_new {
-                releaser.remove(Reference::of_message(&message));
+            if purges_all || (due == NEVER && !is_new) {
+                work.releaser.remove(Reference::of_message(&message));
+                self.forget_labels(message.position);
                 purged += 1;
             } else {
                 self.delayed.get_or_insert_default().park(due, message, is_new);

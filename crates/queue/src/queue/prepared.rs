@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Verdict, Work};
@@ -17,6 +18,8 @@ pub(crate) type LockKey = (ConsumerKey, u64);
 pub(crate) struct Prepared {
     pub(super) reserved_messages: u64,
     pub(super) reserved_bytes: u64,
+    /// The number of locks that halt the queue.
+    pub(super) halting_locks: u64,
     /// The locks of one consumer do not overlap.
     pub(crate) locks: BTreeMap<LockKey, Lock>,
 }
@@ -28,6 +31,8 @@ pub(crate) struct Lock {
     pub(crate) kind: SettlementKind,
     /// The messages, once their consumer has lost them. They still count as unacknowledged.
     pub(crate) orphans: Vec<Taken>,
+    /// Set if a single active consumer has lost them. Its successor waits, or it would skip them.
+    pub(crate) halts: bool,
 }
 
 impl Prepared {
@@ -80,7 +85,9 @@ impl Queue {
     /// Locks deliveries. Returns false if one is locked already, or is back in the queue and was not meant to return.
     pub(crate) fn lock(&mut self, consumer: ConsumerKey, range: SeqRange, kind: SettlementKind) -> bool {
         let is_lost = !matches!(kind, SettlementKind::Return { .. }) && !self.holds_all(consumer, range);
-        !is_lost && self.add_lock((consumer, range.first), Lock { last: range.last, kind, orphans: Vec::new() })
+        !is_lost
+            && self
+                .add_lock((consumer, range.first), Lock { last: range.last, kind, orphans: Vec::new(), halts: false })
     }
 
     /// Returns false if the lock is empty, or overlaps another.
@@ -95,13 +102,19 @@ impl Queue {
         }
         self.unacked += number::count(lock.orphans.len());
         self.unacked_bytes += lock.orphans.iter().map(|message| u64::from(message.size)).sum::<u64>();
+        prepared.halting_locks += u64::from(lock.halts);
         prepared.locks.insert(key, lock);
         true
     }
 
     /// Removes a lock, and settles its deliveries if the transaction has committed.
     pub(crate) fn unlock(&mut self, key: LockKey, is_commit: bool, work: &mut Work<'_>) {
-        let Some(lock) = self.prepared.as_mut().and_then(|prepared| prepared.locks.remove(&key)) else { return };
+        let Some(prepared) = &mut self.prepared else { return };
+        let Some(lock) = prepared.locks.remove(&key) else { return };
+        prepared.halting_locks -= u64::from(lock.halts);
+        if let Some(index) = self.index.as_mut().filter(|_| lock.halts) {
+            index.mark_all_pending();
+        }
         self.tidy_prepared();
         let (consumer, first) = key;
         let verdict = if is_commit { Verdict::from(lock.kind) } else { Verdict::Return { failed: true } };
@@ -117,12 +130,19 @@ impl Queue {
     }
 
     /// Moves the messages of the locks that overlap a range from their consumer to these locks.
-    pub(super) fn orphan_locked(&mut self, slot: u32, range: SeqRange) {
+    pub(super) fn orphan_locked(&mut self, slot: u32, range: SeqRange, work: &Work<'_>) {
         let Some(prepared) = &mut self.prepared else { return };
         let consumer = self.consumers.get_mut(slot);
+        let may_halt = self.config.single_active_consumer && work.format.has(Capability::OrderedCommits);
+        let mut halting_locks = 0;
         for (&(_, first), lock) in prepared.overlapping(consumer.key, range) {
             consumer.held.release(SeqRange { first, last: lock.last }, |message| lock.orphans.push(*message));
+            if may_halt && !lock.halts && !lock.orphans.is_empty() {
+                lock.halts = true;
+                halting_locks += 1;
+            }
         }
+        prepared.halting_locks += halting_locks;
     }
 
     /// Returns the messages that consumers and locks hold.

@@ -20,7 +20,7 @@ impl Queue {
         if self.index.is_some() {
             return self.serve_from_index(work);
         }
-        if self.config.is_paused {
+        if self.is_halted() {
             return;
         }
         self.serve_declined(work);
@@ -63,7 +63,7 @@ impl Queue {
 
     /// Returns whether a consumer with capacity gets any new message at once.
     pub(super) fn delivers_at_once(&self) -> bool {
-        self.index.is_none() && !self.config.is_paused
+        self.index.is_none() && !self.is_halted()
     }
 
     /// How many new messages the consumer that is next in turn could be given.
@@ -76,9 +76,9 @@ impl Queue {
 
     /// Gives the first ready message to a session's `basic.get`.
     pub(crate) fn get(&mut self, session: SessionId, no_ack: bool, work: &mut Work<'_>) -> Reply {
-        self.touch(work.now);
+        self.touch(work.latest);
         self.polled_at = work.now;
-        if self.config.is_paused {
+        if self.is_halted() {
             return Reply::Empty;
         }
         if self.index.as_ref().is_some_and(|index| index.waits_for_labels) {

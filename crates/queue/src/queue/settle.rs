@@ -1,5 +1,6 @@
 //! Acknowledges, requeues or discards the messages that a consumer holds.
 
+use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Work, death::bury, delayed::retry_at};
@@ -73,7 +74,7 @@ impl Queue {
     }
 
     pub(super) fn give_up_range(&mut self, slot: u32, range: SeqRange, verdict: Verdict, work: &mut Work<'_>) {
-        self.orphan_locked(slot, range);
+        self.orphan_locked(slot, range, work);
         if verdict == Verdict::Settle && self.index.is_none() && self.taken_early.is_none() {
             return self.settle_range(slot, range, work);
         }
@@ -108,10 +109,13 @@ impl Queue {
     }
 
     fn take_back(&mut self, message: &Taken, consumer: ConsumerKey, verdict: Verdict, work: &mut Work<'_>) {
-        let failed = matches!(verdict, Verdict::Return { failed: true } | Verdict::Decline { failed: true });
+        let is_unsettled = matches!(verdict, Verdict::Return { failed: true } | Verdict::Decline { failed: true });
+        let is_excused = is_unsettled && work.is_node_loss && work.format.has(Capability::Interruptions);
+        let failed = is_unsettled && !is_excused;
         let delivery_count = message.delivery_count.saturating_add(u32::from(failed));
         let redelivered = message.redelivered || verdict != Verdict::Recall;
-        let message = Taken { redelivered, delivery_count, ..*message };
+        let is_interrupted = message.is_interrupted || is_excused;
+        let message = Taken { redelivered, delivery_count, is_interrupted, ..*message };
         let is_over_limit = self.config.delivery_limit.is_some_and(|limit| delivery_count > limit);
         if let Some(index) = &mut self.index {
             index.note_returned(message.position);
@@ -126,7 +130,7 @@ impl Queue {
             self.counters.expired += 1;
             bury(&mut self.letters, &self.config, &Portion::One(&message), DeathReason::Expired, work);
         } else if matches!(verdict, Verdict::Return { .. })
-            && let Some(due) = retry_at(self.config.delayed_retry, &message, failed, work.now)
+            && let Some(due) = retry_at(self.config.delayed_retry, &message, is_unsettled, work.now)
         {
             self.lower_due(due);
             self.delayed.get_or_insert_default().park(due, message, false);

@@ -21,12 +21,12 @@ use crate::{
     CancelReason, ConsumerOptions, Machine, QueueConfig,
     backlog::{Piece, SIZE_MAX, Sizes},
     consumers::Consumer,
-    held::{HeldMessages, Taken},
+    held::{HeldMessages, INTERRUPTED, Taken},
     letters::RETRY_AFTER_MS,
     machine::NEVER,
     number,
     producers::{Accepted, NodeProducer},
-    queue::{Counters, PRIORITY_DEFAULT, Queue},
+    queue::{Counters, PRIORITY_DEFAULT, Queue, Unstored},
 };
 
 /// Builds a machine from the segments of a snapshot.
@@ -71,7 +71,8 @@ pub(super) fn restore(
 
 /// Restores the stream machine, and what the host keeps for it.
 fn restore_streams(machine: &mut Machine, segments: Vec<Bytes>) -> Result<(), RestoreError> {
-    let streams = stream::Machine::restore(segments, machine.time)?;
+    // A message has the time of the later clock if they disagreed, which may be ahead of the machine.
+    let streams = stream::Machine::restore(segments, NEVER)?;
     for (id, stream) in streams.iter() {
         for run in stream.index().runs() {
             refer(machine, run.index, run.count).map_err(stream::RestoreError::Damaged)?;
@@ -220,6 +221,8 @@ impl Reader {
                     let partial = self.queue.as_mut().ok_or("an index without a queue")?;
                     super::index::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
+                super::TAG_FORMAT => self.format(&mut values)?,
+                super::TAG_RARE => self.rare(&mut values)?,
                 TAG_LETTERS => self.letters(&mut values)?,
                 TAG_LETTER => self.letter(&mut values)?,
                 TAG_RETRY => self.retry(&mut values)?,
@@ -269,6 +272,23 @@ impl Reader {
             active: None,
             version: self.version,
         });
+        Ok(())
+    }
+
+    fn format(&mut self, values: &mut Values<'_>) -> Parsed<()> {
+        let format = DataFormat::from_number(values.small()?).ok_or("an unknown data format")?;
+        if !format.has(Capability::NamedGroupFormat) || !self.may_have_moves {
+            return Err("a data format that is not named in this snapshot");
+        }
+        self.machine.format = format;
+        Ok(())
+    }
+
+    fn rare(&mut self, values: &mut Values<'_>) -> Parsed<()> {
+        let queue = &mut self.queue.as_mut().ok_or("counters without a queue")?.queue;
+        let unstored = Unstored { offline: values.counter()?, earlier_duplicates: values.counter()? };
+        queue.unstored = (unstored != Unstored::default()).then(|| Box::new(unstored));
+        queue.awaits_letters = values.flag()?;
         Ok(())
     }
 
@@ -339,7 +359,17 @@ impl Reader {
             let (position, index) = (values.value()?, values.value()?);
             let (slot, size, delivery_count) = (values.small()?, values.small()?, values.small()?);
             let Place { priority, expires_at, .. } = PLACE_V1;
-            Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered: true }
+            Taken {
+                index,
+                position,
+                slot,
+                size,
+                expires_at,
+                delivery_count,
+                priority,
+                redelivered: true,
+                is_interrupted: false,
+            }
         };
         let partial = self.queue.as_mut().ok_or("messages without a queue")?;
         if message.position > COUNTER_MAX || !partial.queue.lanes.insert(message) {
@@ -527,11 +557,14 @@ pub(super) fn message(values: &mut Values<'_>, version: u64) -> Parsed<Taken> {
     let delivery_count = u32::try_from(count_and_flag / 2).map_err(|_| "a delivery count is too large")?;
     let redelivered = count_and_flag % 2 == 1;
     let Place { mut priority, mut expires_at, .. } = PLACE_V1;
+    let mut is_interrupted = false;
     if version > 1 {
-        priority = u8::try_from(values.value()?).map_err(|_| "a priority is too large")?;
+        let priority_and_flag = values.value()?;
+        is_interrupted = priority_and_flag & INTERRUPTED != 0;
+        priority = u8::try_from(priority_and_flag & !INTERRUPTED).map_err(|_| "a priority is too large")?;
         expires_at = values.expiry()?;
     }
-    Ok(Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered })
+    Ok(Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered, is_interrupted })
 }
 
 pub(super) fn refer(machine: &mut Machine, index: u64, count: u32) -> Parsed<()> {

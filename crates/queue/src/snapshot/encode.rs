@@ -13,8 +13,14 @@ use super::{
     VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, moves, receipts, varint,
 };
 use crate::{
-    CancelReason, Machine, QueueConfig, consumers::Consumer, held::Taken, letters::Letter, number, queue::Queue,
-    receipts::Receipts, sources::Sources,
+    CancelReason, Machine, QueueConfig,
+    consumers::Consumer,
+    held::Taken,
+    letters::Letter,
+    number,
+    queue::{Queue, Unstored},
+    receipts::Receipts,
+    sources::Sources,
 };
 
 /// The size at which a segment is ended. Large enough that a hundred thousand idle queues are a few dozen values in the
@@ -34,6 +40,9 @@ pub(super) struct Segments<'a> {
 /// Writes a machine's state as segments with their keys.
 pub(crate) fn relocated(machine: &Machine, relocate: Relocate<'_>) -> Vec<(u64, Bytes)> {
     let mut segments = Segments { relocate, done: Vec::new(), current: Vec::new() };
+    if machine.has(Capability::NamedGroupFormat) {
+        segments.item(super::TAG_FORMAT, &[machine.format.number().into()]);
+    }
     for id in &machine.ended {
         segments.item(TAG_ENDED, &[id.0]);
     }
@@ -185,6 +194,10 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
     if *queue.config != QueueConfig::default() {
         segments.item(TAG_CONFIG, &config::to_values(&queue.config));
     }
+    if queue.unstored.is_some() || queue.awaits_letters {
+        let Unstored { offline, earlier_duplicates } = queue.unstored.as_deref().copied().unwrap_or_default();
+        segments.item(super::TAG_RARE, &[offline, earlier_duplicates, u64::from(queue.awaits_letters)]);
+    }
     let mut before = None;
     for run in queue.stream.iter().flat_map(|stream| stream.runs()) {
         segments.item(TAG_RUN, &legacy_runs::to_values(run, before.replace(run)));
@@ -245,10 +258,10 @@ fn write_lanes(segments: &mut Segments<'_>, queue: &Queue) {
 }
 
 fn message_values(message: &Taken) -> [u64; 7] {
-    let Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered } = *message;
+    let Taken { index, position, slot, size, expires_at, delivery_count, redelivered, .. } = *message;
     let count_and_flag = u64::from(delivery_count) * 2 + u64::from(redelivered);
     let expiry = expiry_value(expires_at);
-    [position, index, u64::from(slot), u64::from(size), count_and_flag, u64::from(priority), expiry]
+    [position, index, u64::from(slot), u64::from(size), count_and_flag, message.priority_and_flag(), expiry]
 }
 
 /// A time of expiry as it is written: plus one, or zero for never.

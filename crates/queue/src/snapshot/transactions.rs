@@ -18,6 +18,9 @@ use crate::{
     transactions::{Part, StagedRun},
 };
 
+/// Marks a lock that halts its queue, beside its kind.
+const HALTS: u32 = 8;
+
 /// The last batch that was read with each first record, so that queues share equal ones again.
 pub(super) type Batches = BTreeMap<(u64, u32), Arc<[StagedRun]>>;
 
@@ -33,7 +36,7 @@ pub(super) fn write(segments: &mut Segments<'_>, machine: &Machine) {
         let Some(prepared) = machine.queues.get(&queue).and_then(|state| state.prepared.as_ref()) else { continue };
         for key @ (consumer, first) in &part.locks {
             let lock = &prepared.locks[key];
-            segments.item(TAG_LOCK, &[*first, lock.last, lock.kind.number().into()]);
+            segments.item(TAG_LOCK, &[*first, lock.last, (lock.kind.number() + HALTS * u32::from(lock.halts)).into()]);
             segments.consumer(*consumer);
             segments.list(&lock.orphans, Segments::message);
         }
@@ -150,7 +153,8 @@ fn read_run(values: &mut Values<'_>) -> Parsed<StagedRun> {
 
 fn read_lock(values: &mut Values<'_>, machine: &mut Machine) -> Parsed<()> {
     let (first, last) = (values.value()?, values.value()?);
-    let kind = SettlementKind::from_number(values.small()?).ok_or("an unknown kind of settlement")?;
+    let kind_and_flag = values.small()?;
+    let kind = SettlementKind::from_number(kind_and_flag & !HALTS).ok_or("an unknown kind of settlement")?;
     let key = (values.consumer()?, first);
     let orphans = values.list(|values| message(values, VERSION))?;
     for orphan in &orphans {
@@ -158,7 +162,7 @@ fn read_lock(values: &mut Values<'_>, machine: &mut Machine) -> Parsed<()> {
     }
     let ((queue, _), part) = machine.parts.iter_mut().next_back().ok_or("a lock without a transaction")?;
     let state = machine.queues.get_mut(queue).ok_or("a lock without a queue")?;
-    if !Arc::make_mut(state).add_lock(key, Lock { last, kind, orphans }) {
+    if !Arc::make_mut(state).add_lock(key, Lock { last, kind, orphans, halts: kind_and_flag & HALTS != 0 }) {
         return Err("locks overlap");
     }
     Arc::make_mut(part).locks.push(key);

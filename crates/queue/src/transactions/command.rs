@@ -109,6 +109,8 @@ pub struct Finish {
     pub queues: Vec<QueueId>,
     /// The [cost](crate::Command::cost) after which it adds no more messages. Unit: bytes.
     pub budget: usize,
+    /// Set to add the messages only. A later step settles the deliveries. From data format 5 on.
+    pub keeps_locks: bool,
 }
 
 /// The reason why a queue cannot take part in a commit.

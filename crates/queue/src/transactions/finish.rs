@@ -14,7 +14,7 @@ pub(super) fn apply(machine: &mut Machine, finish: &Finish, out: &mut Outcome) -
     for &queue in &finish.queues {
         let Some(part) = machine.parts.remove(&(queue, finish.id)) else { continue };
         let mut part = Arc::unwrap_or_clone(part);
-        let locks = std::mem::take(&mut part.locks);
+        let locks = if finish.keeps_locks { Vec::new() } else { std::mem::take(&mut part.locks) };
         machine.with_queue(queue, out, |state, work| {
             for lock in locks {
                 state.unlock(lock, finish.is_commit, work);
@@ -27,6 +27,10 @@ pub(super) fn apply(machine: &mut Machine, finish: &Finish, out: &mut Outcome) -
                 machine.parts.insert((queue, finish.id), Arc::new(part));
                 return Reply::Unfinished;
             }
+        }
+        if !part.locks.is_empty() && machine.has_queue(queue) {
+            machine.parts.insert((queue, finish.id), Arc::new(part));
+            continue;
         }
         machine.with_queue(queue, out, |state, _| part.runs().for_each(|run| state.unreserve(run)));
         machine.release_part(&part, out);
@@ -55,9 +59,10 @@ fn publish_run(machine: &mut Machine, queue: QueueId, run: &StagedRun, out: &mut
     if taken.is_some() {
         return;
     }
+    let (now, latest, session) = (machine.time, machine.latest_time(), SessionId::default());
     let mut references = Counted(Releaser::new(&mut machine.live, &mut out.dead));
-    let (now, session) = (machine.time, SessionId::default());
-    let mut cx = stream::Context { now, index, session, slots_before: 0, slots: 0, references: &mut references };
+    let mut cx =
+        stream::Context { now, latest, index, session, slots_before: 0, slots: 0, references: &mut references };
     if !machine.streams.append(queue, stream::Batch { first_slot, count, bytes }, &mut cx) {
         references.0.release(index, count);
     }

@@ -33,7 +33,13 @@ fn prepared(group: &mut Group, serial: u64, changes: Changes) -> Reply {
 fn finish(group: &mut Group, serial: u64, is_commit: bool) -> Reply {
     run(
         group,
-        TransactionStep::Finish(Finish { id: id(serial), is_commit, queues: vec![QUEUE, OTHER, GONE], budget: 1 }),
+        TransactionStep::Finish(Finish {
+            id: id(serial),
+            is_commit,
+            queues: vec![QUEUE, OTHER, GONE],
+            budget: 1,
+            keeps_locks: false,
+        }),
     )
 }
 
@@ -177,4 +183,28 @@ fn a_group_that_has_carried_out_a_commit_answers_for_one_that_has_lost_the_decis
     assert_eq!(run(&mut healthy, TransactionStep::Resolve(id(1))), Reply::Done);
     recovered.machine.end_transactions(|id| healthy.machine.known_commits().any(|known| known == id));
     assert_eq!(recovered.machine.live_messages(), 0);
+}
+
+#[test]
+fn the_successor_of_a_single_active_consumer_waits_until_its_inputs_are_released() {
+    for (is_commit, first_slot) in [(true, 1), (false, 0)] {
+        let mut group = Group::with(QueueConfig { single_active_consumer: true, ..QueueConfig::default() });
+        group.run(Command::AdoptFormat(capabilities::DataFormat::V5));
+        group.publish(2);
+        group.run(attach(1, prefetch(1)));
+        group.act_as(session(2, 1), attach(1, prefetch(1)));
+        assert_eq!(prepared(&mut group, 1, changes(&[OTHER], 1, 1)), Reply::Done);
+        assert_eq!(restarting(&mut group, Command::CloseSession).1.deliveries, []);
+        let step = |keeps_locks| {
+            let queues = vec![QUEUE, OTHER];
+            TransactionStep::Finish(Finish { id: id(1), is_commit, queues, budget: usize::MAX, keeps_locks }).into()
+        };
+        if is_commit {
+            assert_eq!(restarting(&mut group, step(true)).1.deliveries, []);
+            assert_eq!(group.ready(OTHER), 1);
+        }
+        let (_, out) = restarting(&mut group, step(false));
+        assert_eq!(out.deliveries[0].messages[0].message.slot, first_slot);
+        assert_eq!(group.machine.prepared(), []);
+    }
 }

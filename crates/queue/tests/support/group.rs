@@ -151,10 +151,22 @@ pub fn numbered(node: u64, boot: u64, seq: u64, commands: Vec<Command>) -> Chunk
 
 /// A message of [`publish`] that was never delivered before.
 pub fn fresh(index: u64, slot: u32) -> Delivered {
-    Delivered { message: MessageRef { index, slot }, size: 10, redelivered: false, delivery_count: 0 }
+    Delivered {
+        message: MessageRef { index, slot },
+        size: 10,
+        redelivered: false,
+        delivery_count: 0,
+        is_interrupted: false,
+    }
 }
 
 /// A message that came back.
 pub fn again(index: u64, slot: u32, delivery_count: u32) -> Delivered {
-    Delivered { message: MessageRef { index, slot }, size: 10, redelivered: true, delivery_count }
+    Delivered {
+        message: MessageRef { index, slot },
+        size: 10,
+        redelivered: true,
+        delivery_count,
+        is_interrupted: false,
+    }
 }

@@ -810,6 +810,9 @@ impl Model {
             | Command::DropLost { .. }
             | Command::Restart(_)
             | Command::AdoptFormat4
+            | Command::AdoptFormat(_)
+            | Command::Resume
+            | Command::DoubtClock { .. }
             | Command::NodeLoss => {
                 unreachable!("tests/lost.rs tests these")
             }
@@ -1048,5 +1051,5 @@ pub fn cancelled(cancelled: &Cancelled) -> (ConsumerKey, QueueId, u64) {
 
 pub fn delivered(message: &Message) -> Delivered {
     let Message { reference, size, redelivered, delivery_count, .. } = *message;
-    Delivered { message: reference, size, redelivered, delivery_count }
+    Delivered { message: reference, size, redelivered, delivery_count, is_interrupted: false }
 }

@@ -294,7 +294,7 @@ impl Host {
             Arc::clone(&context.store),
             Arc::clone(&cache),
         )
-        .following_format(Arc::clone(&self.meta.has_latest_group_format));
+        .following_format(Arc::clone(&self.meta.format));
         let blobs = Arc::clone(machine.body_store());
         let effects = self.effects(id, Arc::clone(&queue), blobs, Arc::clone(&cache));
         spawn_until(&context.shutdown, format!("effects of group {id}"), effects.run());

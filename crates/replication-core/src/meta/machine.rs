@@ -3,14 +3,7 @@
 //! Every node applies the whole metadata log. A proposal names the node that made it, and that node finds the answer
 //! when it applies the entry itself. So only the command travels.
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use parking_lot::{Mutex, RwLock};
@@ -49,8 +42,8 @@ pub struct MetaState {
     pending: Mutex<Pending>,
     members: Arc<Members>,
     changes: Changes,
-    /// Set once the cluster has the latest format of groups. It mirrors the machine, for readers that cannot lock it.
-    pub(crate) has_latest_group_format: Arc<AtomicBool>,
+    /// Mirrors the machine's data format, for readers that cannot lock it.
+    pub(crate) format: batcher::ClusterFormat,
     spread: Arc<Spread>,
 }
 
@@ -83,7 +76,7 @@ impl MetaState {
             pending: Mutex::default(),
             members,
             changes: Changes::default(),
-            has_latest_group_format: Arc::default(),
+            format: Arc::default(),
             spread: Arc::default(),
         }
     }
@@ -94,8 +87,8 @@ impl MetaState {
     }
 
     fn mirror_format(&self) {
-        self.has_latest_group_format
-            .store(self.read().data_format().includes(queue::GROUP_FORMAT_LATEST), Ordering::Release);
+        let format = self.read().data_format();
+        *self.format.lock() = format;
     }
 
     /// Queues whose settings have changed.

@@ -23,8 +23,8 @@ use types::{GroupId, NodeId, Timestamp};
 
 use crate::{
     bodies::Findings,
-    clock::{Clock, millis},
-    metrics,
+    clock::{Clock, ClusterTime, millis},
+    injected_bugs, metrics,
     peers::{
         Peers,
         delays::{self, Delays, SYNC_MAX},
@@ -354,7 +354,22 @@ impl Health {
 
     /// Returns the time with which a leader stamps entries.
     pub fn time(&self) -> Timestamp {
-        near(self.clock.now(), &self.other_clocks())
+        self.cluster_time().earliest
+    }
+
+    /// Returns the time by the clocks of all nodes.
+    pub(crate) fn cluster_time(&self) -> ClusterTime {
+        self.time_by(self.clock.now())
+    }
+
+    fn time_by(&self, own: Timestamp) -> ClusterTime {
+        let time = near(own, &self.other_clocks(HEARD_FOR));
+        if time.latest == time.earliest {
+            return time;
+        }
+        // The last clocks of nodes that are down can break the tie.
+        let time = near(own, &self.other_clocks(Duration::MAX));
+        if injected_bugs::earlier_clock_counts() { time.earliest.into() } else { time }
     }
 
     /// Notes whether the cluster needs other nodes than this one.
@@ -367,12 +382,12 @@ impl Health {
         !self.needs_peers.load(Ordering::Relaxed) || !self.heard.lock().is_empty()
     }
 
-    fn other_clocks(&self) -> Vec<Timestamp> {
+    fn other_clocks(&self, heard_for: Duration) -> Vec<Timestamp> {
         let heard = self.heard.lock();
         let aged = || heard.values().map(|heard| (heard, heard.at.elapsed()));
         // A node that is cut off still leads its groups of one replica, and goes by the clocks that it heard last.
         let cut_off_for = aged().map(|(_, age)| age).min().filter(|_| self.needs_peers.load(Ordering::Relaxed));
-        let limit = HEARD_FOR + cut_off_for.unwrap_or_default();
+        let limit = heard_for.saturating_add(cut_off_for.unwrap_or_default());
         aged().filter(|(_, age)| *age < limit).map(|(heard, age)| heard.clock.plus_ms(millis(age))).collect()
     }
 
@@ -408,8 +423,9 @@ impl Health {
     pub fn round(&self, peers: &Peers, may_have_clients: bool) {
         self.has_no_clients.store(!may_have_clients, Ordering::Relaxed);
         self.tell(peers);
-        let (clock, others) = (self.clock.now(), self.other_clocks());
-        let off_ms = near(clock, &others).0.abs_diff(clock.0);
+        let clock = self.clock.now();
+        let ClusterTime { earliest, latest } = self.time_by(clock);
+        let off_ms = earliest.0.abs_diff(clock.0).max(latest.0.abs_diff(clock.0));
         metrics::clock_off(off_ms);
         metrics::groups_failed(self.failed.lock().len());
         let is_off = off_ms > 0;
@@ -428,14 +444,14 @@ impl Health {
     }
 }
 
-/// Returns this node's clock, moved to within [`DRIFT_MAX`] of the median of all clocks, its own included. When two
-/// clocks are in the middle, the earlier one counts: late is better than early.
-fn near(own: Timestamp, others: &[Timestamp]) -> Timestamp {
+/// Returns this node's clock, moved to within [`DRIFT_MAX`] of the median of all clocks, its own included. An even
+/// number of clocks has two medians.
+fn near(own: Timestamp, others: &[Timestamp]) -> ClusterTime {
     let mut all: Vec<u64> = others.iter().map(|clock| clock.0).chain([own.0]).collect();
     all.sort_unstable();
-    let middle = all[(all.len() - 1) / 2];
     let drift = millis(DRIFT_MAX);
-    Timestamp(own.0.clamp(middle.saturating_sub(drift), middle.saturating_add(drift)))
+    let near = |middle: u64| Timestamp(own.0.clamp(middle.saturating_sub(drift), middle.saturating_add(drift)));
+    ClusterTime { earliest: near(all[(all.len() - 1) / 2]), latest: near(all[all.len() / 2]) }
 }
 
 #[cfg(test)]
@@ -446,7 +462,7 @@ mod tests {
     const NOW: u64 = 1_000 * HOUR;
 
     fn at(own: u64, others: &[u64]) -> u64 {
-        near(Timestamp(own), &others.iter().map(|ms| Timestamp(*ms)).collect::<Vec<_>>()).0
+        near(Timestamp(own), &others.iter().map(|ms| Timestamp(*ms)).collect::<Vec<_>>()).earliest.0
     }
 
     #[test]
@@ -473,6 +489,21 @@ mod tests {
     fn of_two_clocks_the_earlier_counts() {
         assert_eq!(at(NOW + HOUR, &[NOW]), NOW + 1000);
         assert_eq!(at(NOW, &[NOW + HOUR]), NOW);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_clocks_that_disagree_are_a_doubt_unless_a_third_was_ever_heard() {
+        let health = Health::new(Clock::of(|| Timestamp(NOW)));
+        let hear = |node, clock_ms| health.heard(NodeId(node), &p::Health { clock_ms, ..p::Health::default() });
+        hear(2, NOW - HOUR);
+        assert_eq!(
+            health.cluster_time(),
+            ClusterTime { earliest: Timestamp(NOW - HOUR + 1000), latest: Timestamp(NOW) }
+        );
+        hear(3, NOW - HOUR);
+        tokio::time::advance(Duration::from_millis(HOUR)).await;
+        hear(2, NOW - HOUR);
+        assert_eq!(health.cluster_time(), Timestamp(NOW).into());
     }
 
     #[tokio::test(start_paused = true)]
@@ -514,7 +545,7 @@ mod tests {
             ..p::Health::default()
         };
         health.heard(NodeId(2), &told);
-        let other = health.other_clocks()[0].0;
+        let other = health.other_clocks(HEARD_FOR)[0].0;
         assert!(other >= told.clock_ms && other < told.clock_ms + HOUR / 2);
         assert!(health.is_peer_stalled(NodeId(2)) && !health.is_peer_stalled(NodeId(3)));
         assert!(health.time().0 <= other + 2 * millis(DRIFT_MAX));

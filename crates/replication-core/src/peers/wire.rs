@@ -106,6 +106,9 @@ fn consumer(node: NodeId, serial: u64, number: u32) -> ConsumerKey {
 
 pub(crate) fn deliver(delivery: &SessionDelivery) -> p::Message {
     let marks: Vec<u32> = delivery.messages.iter().map(|m| m.delivery_count * 2 + u32::from(m.redelivered)).collect();
+    let positions = |is_it: fn(&DeliveredRecord) -> bool| {
+        (0..).zip(&delivery.messages).filter(|(_, message)| is_it(message)).map(|(position, _)| position).collect()
+    };
     message(p::message::Kind::Deliver(p::Deliver {
         session_serial: delivery.consumer.session.serial,
         number: delivery.consumer.number,
@@ -114,7 +117,8 @@ pub(crate) fn deliver(delivery: &SessionDelivery) -> p::Message {
         records: delivery.messages.iter().map(|m| m.record.clone()).collect(),
         marks: if marks.iter().all(|mark| *mark == 0) { Vec::new() } else { marks },
         has_more: delivery.has_more,
-        lost: (0..).zip(&delivery.messages).filter(|(_, m)| m.is_lost).map(|(position, _)| position).collect(),
+        lost: positions(|message| message.is_lost),
+        interrupted: positions(|message| message.is_interrupted),
     }))
 }
 
@@ -145,7 +149,8 @@ pub(crate) fn deliver_from(delivery: p::Deliver, node: NodeId) -> SessionDeliver
     let mut marks = delivery.marks.into_iter();
     let messages = (0..).zip(delivery.records).map(|(position, record)| {
         let (mark, is_lost) = (marks.next().unwrap_or(0), delivery.lost.binary_search(&position).is_ok());
-        DeliveredRecord { record, redelivered: mark & 1 == 1, delivery_count: mark / 2, is_lost }
+        let is_interrupted = delivery.interrupted.binary_search(&position).is_ok();
+        DeliveredRecord { record, redelivered: mark & 1 == 1, delivery_count: mark / 2, is_interrupted, is_lost }
     });
     SessionDelivery {
         consumer: consumer(node, delivery.session_serial, delivery.number),

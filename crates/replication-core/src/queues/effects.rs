@@ -301,8 +301,8 @@ impl Effects {
                 bytes = 0;
             }
             bytes += record.len();
-            let (redelivered, delivery_count) = (delivered.redelivered, delivered.delivery_count);
-            out.messages.push(DeliveredRecord { record, redelivered, delivery_count, is_lost });
+            let queue::Delivered { redelivered, delivery_count, is_interrupted, .. } = delivered;
+            out.messages.push(DeliveredRecord { record, redelivered, delivery_count, is_interrupted, is_lost });
         }
         out.has_more = self.behind.contains(consumer, queue);
         self.hand_over(out);

@@ -150,9 +150,13 @@ impl LocalGroup {
             self.bodies.insert(index, if is_copied { Bytes::copy_from_slice(bytes) } else { bytes.clone() });
         }
         let mut outcome = Outcome::default();
-        let proposed_at = self.time();
+        let time = self.health.cluster_time();
+        let proposed_at = self.queue.time.read(time.earliest);
         // Whoever sees the new state finds its outcome in the queue of effects.
         let mut machine = self.machine.lock();
+        if let Some(doubt) = time.doubt(machine.data_format()) {
+            chunks.insert(0, queue::Chunk { commands: vec![doubt], ..queue::Chunk::default() });
+        }
         machine.apply_entry(At { index, proposed_at }, &chunks, &mut outcome);
         replies.record_and_fill(&chunks, &mut outcome.replies);
         if !machine.has(Capability::TimeoutNotices) {
@@ -207,6 +211,9 @@ impl LocalSupervisor {
             };
             let mut commands: Vec<_> =
                 known.into_iter().filter_map(|known| node_over(known, verdict(known.node))).collect();
+            if !commands.is_empty() {
+                commands.insert(0, Command::NodeLoss);
+            }
             loop {
                 let round = {
                     let meta = self.meta.read();

@@ -1,10 +1,7 @@
 //! The machine of a shard group: a queue machine, together with the code that passes on its outcomes while this node
 //! leads.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, atomic::AtomicBool},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use capabilities::Capability;
@@ -19,7 +16,6 @@ use crate::{
     machine::{Encoded, EntryAt, Frozen, Machine, Urgency},
     metrics,
     queues::{
-        chores::system_chunk,
         deadlines::{self, Deadlines},
         disconnected::Disconnected,
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES, PendingJob},
@@ -29,7 +25,7 @@ use crate::{
         trim::Ledger,
     },
     raft::{
-        batcher::{self, Batcher},
+        batcher::{self, Batcher, ClusterFormat, Preamble},
         entry_cache::EntryCache,
     },
     raft_types::Batch,
@@ -58,7 +54,7 @@ pub struct ShardMachine {
     /// The number of messages in the entries since the last sample.
     messages: u64,
     urgency: Urgency,
-    may_switch_format: Arc<AtomicBool>,
+    cluster_format: ClusterFormat,
 }
 
 /// A leader's answer about a stream.
@@ -100,14 +96,14 @@ impl ShardMachine {
             disconnected: Disconnected::default(),
             replies: ReplyCache::default(),
             timeouts: TimeoutCache::default(),
-            may_switch_format: Arc::default(),
+            cluster_format: Arc::default(),
         }
     }
 
-    /// Has the group adopt its latest data format ahead of any command that this node proposes after the flag has been set.
+    /// Has the group adopt the cluster's data format ahead of any command that this node proposes after it has learnt of it.
     /// The supervisor comes too late for a new group, whose first commands or queues already rely on the format.
-    pub(crate) fn following_format(self, may_switch_format: Arc<AtomicBool>) -> Self {
-        ShardMachine { may_switch_format, ..self }
+    pub(crate) fn following_format(self, cluster_format: ClusterFormat) -> Self {
+        ShardMachine { cluster_format, ..self }
     }
 
     /// Returns a channel that closes when a stream may have grown; `None` when it has or had a message at that place.
@@ -305,10 +301,8 @@ impl Machine for ShardMachine {
             tracing::info!(group_id = %self.group, term, "this node became leader of the group");
             metrics::leadership();
         }
-        self.batcher.lead(term, self.queues.time());
-        if let Some(switch) = self.queues.command_to_follow(queue::GROUP_FORMAT_LATEST) {
-            self.batcher.set_preamble(Arc::clone(&self.may_switch_format), system_chunk(vec![switch]));
-        }
+        let preamble = Preamble::new(Arc::clone(&self.cluster_format), self.queues.data_format());
+        self.batcher.lead_with(term, self.queues.time(), Some(preamble));
         // The last leader may not have told of its last commits.
         self.urgency.raise_to(self.queues.next_index());
         let mut outcome = Outcome::default();
@@ -316,7 +310,9 @@ impl Machine for ShardMachine {
         outcome.cancelled.extend(self.timeouts.all());
         self.effects.push(Effect::Lead(term));
         self.effects.push(Effect::Outcome(outcome));
-        self.deadlines.lead(deadlines::due(&self.queues));
+        // A tick at once carries the preamble, which gives unused queues the time since the last entry.
+        let resumes = self.queues.has(Capability::PatientExpiry);
+        self.deadlines.lead(deadlines::due(&self.queues).map(|due| if resumes { Timestamp::default() } else { due }));
         // This replica may have the bodies of messages that were withheld under the last leader.
         self.bodies.review();
     }
@@ -414,29 +410,39 @@ fn decode(batch: &Batch) -> Result<(Timestamp, Vec<Chunk>), proto::DecodeError> 
 
 #[cfg(test)]
 mod tests {
+    use capabilities::DataFormat;
     use queue::{Enqueue, EnqueueRun, QueueConfig};
     use storage::sim::{SimStore, SyncMode};
 
     use super::*;
+    use crate::{clock::ClusterTime, queues::chores::system_chunk};
 
     #[test]
-    fn a_group_adopts_format_4_ahead_of_the_first_command_after_the_switch() {
+    fn switches_outages_and_doubts_go_ahead_of_the_next_command() {
         let store = Arc::new(SimStore::new(SyncMode::Immediate));
-        let switched = Arc::new(AtomicBool::new(false));
+        let cluster = ClusterFormat::default();
         let mut shard =
             ShardMachine::new(GroupId(1), Arc::default(), Arc::default(), Arc::default(), store, Arc::default())
-                .following_format(Arc::clone(&switched));
+                .following_format(Arc::clone(&cluster));
         shard.lead(1);
-        let next_entry = || -> Vec<Command> {
+        let next_entry = |latest| -> Vec<Command> {
             shard.batcher.push(system_chunk(vec![Command::Tick]));
-            let (_, chunks) = decode(&shard.batcher.next(|| Timestamp(0)).unwrap()).unwrap();
+            let time = ClusterTime { earliest: Timestamp(0), latest: Timestamp(latest) };
+            let (_, chunks) = decode(&shard.batcher.next(|| time).unwrap()).unwrap();
             shard.batcher.applied();
             chunks.into_iter().flat_map(|chunk| chunk.commands).collect()
         };
-        assert_eq!(next_entry(), [Command::Tick]);
-        switched.store(true, std::sync::atomic::Ordering::Release);
-        assert_eq!(next_entry(), [Command::AdoptFormat4, Command::Tick]);
-        assert_eq!(next_entry(), [Command::Tick]);
+        assert_eq!(next_entry(0), [Command::Tick]);
+        *cluster.lock() = DataFormat::V4;
+        assert_eq!(next_entry(0), [Command::AdoptFormat4, Command::Tick]);
+        shard.batcher.note_lapse();
+        assert_eq!(next_entry(9), [Command::Tick], "older nodes know neither command");
+        *cluster.lock() = DataFormat::V5;
+        let doubt = Command::DoubtClock { latest: Timestamp(9) };
+        assert_eq!(next_entry(9), [Command::AdoptFormat(DataFormat::V5), doubt, Command::Tick]);
+        shard.batcher.note_lapse();
+        assert_eq!(next_entry(0), [Command::Resume, Command::Tick]);
+        assert_eq!(next_entry(0), [Command::Tick]);
     }
 
     #[test]

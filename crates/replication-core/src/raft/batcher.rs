@@ -19,12 +19,14 @@ use tokio::sync::{Notify, watch};
 use types::{Blob, GroupId, NodeId, QueueId, Timestamp};
 
 pub use self::pause::Pause;
+pub(crate) use self::preamble::{ClusterFormat, Preamble};
 use self::{
     ack_timer::{AckTimer, Check},
     deferral::Deferral,
-    preamble::Preamble,
 };
 use crate::{
+    clock::ClusterTime,
+    queues::chores::system_chunk,
     raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
     raft_types::Batch,
 };
@@ -154,8 +156,13 @@ impl Batcher {
 
     /// Begins to accept chunks, in this term and from this time of the group on.
     pub(crate) fn lead(&self, term: u64, time: Timestamp) {
+        self.lead_with(term, time, None);
+    }
+
+    /// Does as [`Batcher::lead`] in a group whose entries may have a preamble.
+    pub(crate) fn lead_with(&self, term: u64, time: Timestamp, preamble: Option<Preamble>) {
         self.time.start(time);
-        *self.state.lock() = State { leading: Some(term), ..State::default() };
+        *self.state.lock() = State { leading: Some(term), preamble, ..State::default() };
         self.note_change();
     }
 
@@ -191,7 +198,7 @@ impl Batcher {
 
     /// Returns the next entry to propose; `None` when no chunk waits or too many proposals are in flight. Reads the
     /// `clock` once per entry.
-    pub(crate) fn next(&self, clock: impl FnOnce() -> Timestamp) -> Option<Batch> {
+    pub(crate) fn next<T: Into<ClusterTime>>(&self, clock: impl FnOnce() -> T) -> Option<Batch> {
         let mut state = self.state.lock();
         let chunks_max = if self.is_paused() { state.before_pause } else { CHUNKS_MAX };
         if !state.may_propose() || chunks_max == 0 {
@@ -212,11 +219,13 @@ impl Batcher {
         state.queued_bytes -= bytes;
         state.before_pause = state.before_pause.saturating_sub(chunks.len());
         state.in_flight.push_back(bytes);
-        if let Some(preamble) = state.take_due_preamble() {
-            chunks.insert(0, preamble);
-        }
+        let time = clock().into();
+        let preamble = state.preamble.as_mut().map(|preamble| preamble.take(time)).unwrap_or_default();
         drop(state);
-        Some(assemble(&chunks, self.time(clock())))
+        if !preamble.is_empty() {
+            chunks.insert(0, system_chunk(preamble));
+        }
+        Some(assemble(&chunks, self.time(time.earliest)))
     }
 
     /// Waits until there may be something to propose. Cancel safe.

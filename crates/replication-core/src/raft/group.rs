@@ -348,7 +348,7 @@ impl<M: Machine> Group<M> {
         while self.store.queued_bytes() > STORE_QUEUED_MAX {
             tokio::time::sleep(PAUSE).await;
         }
-        self.batcher.next(|| self.health.time())
+        self.batcher.next(|| self.health.cluster_time())
     }
 
     /// The leader that this node's replica knows of.

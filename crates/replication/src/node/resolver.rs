@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use capabilities::Capability;
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use queue::{
     Command, Decision, Finish, PreparedTransaction, Refusal, Reply, TransactionHeader, TransactionId, TransactionStep,
@@ -16,13 +17,16 @@ use replication_core::{
     host::Host, injected_bugs, metrics, peers::liveness::Verdict, queues::chores::first_session_serial,
 };
 use tokio::time::Instant;
-use types::{Blob, GroupId, QueueId};
+use types::{Blob, GroupId};
 
 const ROUND: Duration = Duration::from_secs(1);
 /// The time for which a transaction waits for a node that cannot be reached.
 const NODE_GRACE: Duration = Duration::from_secs(2);
 /// The time for which a decision is left to the client's node.
 const DECISION_GRACE: Duration = Duration::from_secs(5);
+
+/// A small budget lets many transactions share an entry.
+const FINISH_BUDGET: usize = Command::BATCH_COST_MAX / 8;
 
 /// The work that a group has left of one transaction.
 enum Job {
@@ -80,22 +84,26 @@ impl Resolver {
     }
 
     fn is_abandoned(&self, job: &Job, age: Duration) -> bool {
-        let header = match job {
-            Job::CarryOut(_) => return age >= DECISION_GRACE,
-            Job::Resolve(prepared) => &prepared.header,
-        };
-        let TransactionId { node, serial } = header.id;
+        match job {
+            Job::CarryOut(decision) => self.is_node_gone(decision.id) || age >= DECISION_GRACE,
+            Job::Resolve(PreparedTransaction { header, .. }) => {
+                let is_late = age >= Duration::from_millis(header.timeout_ms);
+                self.is_node_gone(header.id) || self.has_recovered_since(header) || is_late
+            }
+        }
+    }
+
+    fn is_node_gone(&self, TransactionId { node, serial }: TransactionId) -> bool {
         let verdict = if node == self.host.node {
             Verdict::Here { boot: self.host.boot }
         } else {
             self.host.liveness.verdict(node, NODE_GRACE)
         };
-        let is_gone = match verdict {
+        match verdict {
             Verdict::Here { boot } => serial < first_session_serial(boot),
             Verdict::Gone => true,
             Verdict::Unknown => false,
-        };
-        is_gone || self.has_recovered_since(header) || age >= Duration::from_millis(header.timeout_ms)
+        }
     }
 
     fn has_recovered_since(&self, header: &TransactionHeader) -> bool {
@@ -105,24 +113,41 @@ impl Resolver {
     /// What a group does not answer is found again in a later round.
     async fn end_transaction(&self, key: JobKey, job: Job) -> JobKey {
         let (group, id) = key;
+        let is_ordered = self.host.meta.read().has(Capability::OrderedCommits);
         match job {
             Job::Resolve(PreparedTransaction { header, queues, messages, .. }) => {
-                if let Some(is_commit) = self.has_committed(&header).await
-                    && self.finish(group, id, is_commit, &queues).await
-                {
+                let Some(is_commit) = self.has_committed(&header).await else { return key };
+                // Only the decision knows all outputs, so its group releases the inputs, unless a recovery may have lost it.
+                let keeps_locks = is_commit && is_ordered && !self.has_recovered_since(&header);
+                if keeps_locks && messages == 0 {
+                    return key;
+                }
+                if self.finish(group, Finish { id, is_commit, queues, budget: FINISH_BUDGET, keeps_locks }).await {
                     let node = self.host.members.name(id.node);
                     tracing::info!(group_id = %group, node, is_commit, messages, "ended a transaction that its node had left prepared");
                     metrics::transaction_resolved();
                 }
             }
-            Job::CarryOut(Decision { queues, .. }) => {
-                let finishes = queues.iter().map(|(address, queues)| self.finish(*address, id, true, queues));
-                if !join_all(finishes).await.contains(&false) {
+            Job::CarryOut(decision) => {
+                let has_published = !is_ordered || self.carry_out(&decision, true).await;
+                if has_published && self.carry_out(&decision, false).await {
                     self.ask_step(group, TransactionStep::Forget(id)).await;
                 }
             }
         }
         key
+    }
+
+    /// Returns whether all groups have made their changes.
+    async fn carry_out(&self, decision: &Decision, keeps_locks: bool) -> bool {
+        let finishes = decision.queues.iter().map(|(address, queues)| {
+            let queues = queues.clone();
+            self.finish(
+                *address,
+                Finish { id: decision.id, is_commit: true, queues, budget: FINISH_BUDGET, keeps_locks },
+            )
+        });
+        !join_all(finishes).await.contains(&false)
     }
 
     /// Returns `None` while a group that may know does not answer.
@@ -142,10 +167,8 @@ impl Resolver {
         Some(false)
     }
 
-    /// Returns whether the queues have no prepared changes of the transaction left.
-    async fn finish(&self, address: GroupId, id: TransactionId, is_commit: bool, queues: &[QueueId]) -> bool {
-        // A small budget lets many transactions share an entry.
-        let finish = Finish { id, is_commit, queues: queues.to_vec(), budget: Command::BATCH_COST_MAX / 8 };
+    /// Repeats the step until it is done. Returns `false` if the group does not answer.
+    async fn finish(&self, address: GroupId, finish: Finish) -> bool {
         loop {
             match self.ask_step(address, TransactionStep::Finish(finish.clone())).await {
                 Some(Reply::Unfinished) => {}

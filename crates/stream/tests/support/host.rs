@@ -54,6 +54,7 @@ impl Host {
         self.counts.open = self.index;
         let mut cx = Context {
             now: Timestamp(self.now),
+            latest: Timestamp(self.now),
             index: self.index,
             session,
             slots_before: u64::from(SLOTS_BEFORE),

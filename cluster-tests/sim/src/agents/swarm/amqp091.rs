@@ -92,7 +92,7 @@ impl Peer for Channel {
             _ => return Err(Gone::Silence),
         };
         let first = if multiple { 0 } else { last };
-        Ok((self.unconfirmed.extract_if(first..=last, |_, _| true).map(|(_, id)| id).collect(), is_confirmed))
+        Ok(((first..=last).filter_map(|number| self.unconfirmed.remove(&number)).collect(), is_confirmed))
     }
 
     fn settle(&mut self, delivery_tag: u64, settlement: Settlement) {

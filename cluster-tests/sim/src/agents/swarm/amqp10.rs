@@ -39,7 +39,7 @@ impl Links {
         match &event {
             Some(Event::Delivery(delivery)) => self.deliveries.push_back(delivery.clone()),
             Some(Event::Outcome(numbers, outcome)) => {
-                let ids = self.unconfirmed.extract_if(numbers.clone(), |_, _| true).map(|(_, id)| id);
+                let ids = numbers.clone().filter_map(|number| self.unconfirmed.remove(&number));
                 self.outcomes.push_back((ids.collect(), matches!(outcome, Outcome::Accepted(_))));
             }
             _ => {}

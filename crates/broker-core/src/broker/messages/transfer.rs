@@ -151,6 +151,8 @@ impl Committing<'_> {
             self.commit.decide();
             self.complete_phase().await?;
         }
+        self.commit.publish();
+        self.complete_phase().await?;
         self.commit.finish();
         self.complete_phase().await.map(drop)
     }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use types::{Blob, GroupId, QueueId};
 
 use super::{
-    super::pending::{Fate, Finished, Source, Verdict},
+    super::pending::{Chunk, Fate, Finished, Source, Verdict},
     Worker,
 };
 use crate::{
@@ -20,6 +20,9 @@ use crate::{
 impl Worker {
     /// Puts back what has waited long enough.
     pub(crate) fn retry(&mut self, backend: &Backend, now: Instant) {
+        while let Some(chunk) = self.pending.take_stalled(now) {
+            self.repeat(backend, chunk);
+        }
         let mut numbers: BTreeMap<Source, Vec<u64>> = BTreeMap::new();
         for waiting in self.retries.take_due(now) {
             numbers.entry(waiting.source).or_default().push(waiting.number);
@@ -34,20 +37,22 @@ impl Worker {
 
     /// Returns when there is something to put back.
     pub(crate) fn next_retry(&self) -> Option<Instant> {
-        self.retries.next()
+        self.retries.next().into_iter().chain(self.pending.next_stalled()).min()
     }
 
     pub(super) fn replied(&mut self, backend: &Backend, token: u64, replies: &ChunkReplies) {
         match self.pending.answered(token, replies) {
             Some(Verdict::Finished(finished)) => self.settle(backend, finished),
-            Some(Verdict::Again(chunk)) => {
-                let Some((enqueue, blob)) = chunk.again.clone() else { return };
-                let group = chunk.group;
-                let token = self.pending.sent(chunk);
-                backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
-            }
+            Some(Verdict::Again(chunk)) => self.repeat(backend, chunk),
             None => {}
         }
+    }
+
+    fn repeat(&mut self, backend: &Backend, chunk: Chunk) {
+        let Some((enqueue, blob)) = chunk.again.clone() else { return };
+        let group = chunk.group;
+        let token = self.pending.sent(chunk);
+        backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
     }
 
     /// Tells the sources what has become of their letters.

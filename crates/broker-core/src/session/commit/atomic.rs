@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use capabilities::Capability;
 use queue::{
     Changes, Command, Decision, Enqueue, Finish, Refusal, Reply, RollbackCause, Settlement, TransactionHeader,
     TransactionId, TransactionStep,
@@ -30,6 +31,10 @@ pub(crate) struct AtomicCommit {
     settlements: BTreeMap<GroupId, Vec<Settlement>>,
     departed: BTreeSet<QueueId>,
     required: BTreeSet<QueueId>,
+    /// The groups that add messages before any group settles. Empty before data format 5.
+    publishing: BTreeSet<GroupId>,
+    settling: BTreeSet<GroupId>,
+    is_ordered: bool,
     /// The [cost](Command::cost) of the changes in each group. Unit: bytes.
     costs: BTreeMap<GroupId, usize>,
     /// The number of steps without an answer.
@@ -74,7 +79,9 @@ enum State {
     Preparing,
     /// A decision may exist.
     Deciding,
-    /// It has committed.
+    /// It has committed, and its messages are being added.
+    Publishing,
+    /// It has committed, and the rest of its changes are being made.
     Finishing,
     /// It has committed, but a group has not answered since.
     LeftToLeaders,
@@ -106,6 +113,9 @@ impl AtomicCommit {
             state: if is_one_phase { State::OnePhase(None) } else { State::Preparing },
             header,
             queues,
+            publishing: BTreeSet::new(),
+            settling: settlements.keys().copied().collect(),
+            is_ordered: services.metadata().read().has(Capability::OrderedCommits),
             settlements,
             departed,
             required,
@@ -132,6 +142,7 @@ impl AtomicCommit {
     pub(crate) fn prepare(&mut self, messages: Vec<(GroupId, Enqueue, Blob)>) {
         let mut parts = BTreeMap::<GroupId, (Changes, Blob)>::new();
         for (group, mut enqueue, blob) in messages {
+            self.publishing.extend(self.is_ordered.then_some(group));
             enqueue.runs.retain(|run| !self.departed.contains(&run.queue));
             let queues = enqueue.runs.iter().map(|run| run.queue);
             let required: BTreeSet<QueueId> = queues.filter(|queue| self.required.contains(queue)).collect();
@@ -164,12 +175,24 @@ impl AtomicCommit {
         self.send(self.header.groups[0], TransactionStep::Decide(decision), Blob::default());
     }
 
-    /// Has all groups make their prepared changes.
-    pub(crate) fn finish(&mut self) {
+    /// Has the groups add the messages. Whoever gets the next input of a key must find this output in place.
+    pub(crate) fn publish(&mut self) {
         if self.has_two_phases() {
+            self.state = State::Publishing;
+            for group in self.publishing.clone() {
+                self.send(group, self.finish_step(group, true), Blob::default());
+            }
+        }
+    }
+
+    /// Has the groups make the other changes, unless some messages are not in place.
+    pub(crate) fn finish(&mut self) {
+        if matches!(self.state, State::Publishing) {
             self.state = State::Finishing;
             for group in self.header.groups.clone() {
-                self.send(group, self.finish_step(group, true), Blob::default());
+                if self.settling.contains(&group) || !self.publishing.contains(&group) {
+                    self.send(group, self.finish_step(group, true), Blob::default());
+                }
             }
         }
     }
@@ -185,7 +208,7 @@ impl AtomicCommit {
             State::Finishing if !self.is_waiting() => {
                 tell(self.header.groups[0], TransactionStep::Forget(self.header.id).into());
             }
-            State::OnePhase(_) | State::Deciding | State::Finishing | State::LeftToLeaders => {}
+            State::OnePhase(_) | State::Deciding | State::Publishing | State::Finishing | State::LeftToLeaders => {}
         }
     }
 
@@ -199,10 +222,10 @@ impl AtomicCommit {
             other => other,
         };
         match &self.state {
-            State::Finishing | State::LeftToLeaders if was_applied => {
+            State::Publishing | State::Finishing if was_applied => {
                 self.send(group, self.finish_step(group, true), Blob::default());
             }
-            State::Finishing | State::LeftToLeaders => self.state = State::LeftToLeaders,
+            State::Publishing | State::Finishing | State::LeftToLeaders => self.state = State::LeftToLeaders,
             State::OnePhase(Some((_, changes, blob))) if reply == Some(Reply::Refused(Refusal::SeveralGroups)) => {
                 let prepare = TransactionStep::Prepare(self.header.clone(), changes.clone());
                 self.send(group, prepare, blob.clone());
@@ -221,7 +244,9 @@ impl AtomicCommit {
 
     fn finish_step(&self, group: GroupId, is_commit: bool) -> TransactionStep {
         let budget = self.costs.get(&group).copied().unwrap_or(0).min(Command::BATCH_COST_MAX);
-        TransactionStep::Finish(Finish { id: self.header.id, is_commit, queues: self.queues[&group].clone(), budget })
+        let keeps_locks = matches!(self.state, State::Publishing);
+        let queues = self.queues[&group].clone();
+        TransactionStep::Finish(Finish { id: self.header.id, is_commit, queues, budget, keeps_locks })
     }
 
     fn send(&mut self, group: GroupId, step: TransactionStep, blob: Blob) {

@@ -100,6 +100,7 @@ impl Consuming {
     ) {
         let Some(consumer) = self.consumers.get(number) else { return };
         let (queue, group) = (consumer.queue, consumer.group);
+        cx.shared.client.note_interruption();
         self.cancelled(cx, endpoint, number, CancelReason::QueueGone, is_deleting);
         endpoint.chunk(cx.shared, group).push(Command::Detach { queue, number });
     }

@@ -60,13 +60,17 @@ impl CreditWindow {
         self.raise_to(self.sent + self.window())
     }
 
-    /// Grants more, if it is more. What was granted is never taken back: what comes beyond a limit that was lowered
-    /// waits in the session.
+    /// Grants more, if it is more. What comes beyond a limit that was lowered waits in the session.
     pub(crate) fn raise_to(&mut self, up_to: u64) -> Option<u64> {
         (up_to > self.granted).then(|| {
             self.granted = up_to;
             up_to
         })
+    }
+
+    /// Notes that the queue takes back the credit above a number.
+    pub(crate) fn lower_to(&mut self, up_to: u64) {
+        self.granted = self.granted.min(up_to);
     }
 
     fn window(&self) -> u64 {

@@ -217,7 +217,7 @@ impl Consuming {
             }
             match step {
                 Some(Step::Get(getting)) if getting.place.queue == place.queue => {
-                    let DeliveredRecord { record, redelivered, delivery_count, is_lost } = message;
+                    let DeliveredRecord { record, redelivered, delivery_count, is_lost, .. } = message;
                     let got = Got { seq, message: MessageRef::default(), redelivered, delivery_count, remaining: 0 };
                     // After a lost answer it may be the message that was given back.
                     self.gets.early = (!is_lost && !getting.is_again).then_some((place.queue, got, record));

@@ -35,6 +35,8 @@ pub(super) struct Reserve {
     since: Option<Instant>,
     /// Set while the client is fast. A timer for the next check is running then.
     is_active: bool,
+    /// Set once the client has requeued a message. It then has to earn a new reserve, so that few are sent in vain.
+    pub(super) has_requeued: bool,
     /// The highest delivery number that was requested as reserve; zero if there is nothing to recall.
     pub(super) granted: u64,
 }
@@ -49,7 +51,7 @@ impl Consumer {
         granted: u64,
         size: u64,
     ) {
-        if !self.reserve.is_active || size == 0 {
+        if !self.reserve.is_active || self.reserve.has_requeued || size == 0 {
             if self.reserve.granted > granted {
                 self.begin_stop(shared, endpoint, number, StopKind::Reserve, granted);
             }
@@ -88,6 +90,7 @@ impl Consumer {
         reserve.since = None;
         if since.elapsed() <= interval(endpoint) * WINDOWS_TO_START && has_recall(shared) {
             reserve.is_active = true;
+            reserve.has_requeued = false;
             check_later(shared, endpoint, number);
         }
     }
@@ -99,7 +102,7 @@ impl Consuming {
         let Some(consumer) = self.consumers.get_mut(number) else { return };
         let size = consumer.reserve_size(self.shared_prefetch);
         let sent = std::mem::take(&mut consumer.reserve.sent);
-        if size > 0 && sent >= size {
+        if size > 0 && sent >= size && !consumer.reserve.has_requeued {
             return check_later(shared, endpoint, number);
         }
         consumer.reserve.is_active = false;

@@ -65,7 +65,10 @@ impl Sending {
         consumer: &Consumer,
         waiting: Waiting,
     ) -> Result<(), Failure> {
-        let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count, .. } } = waiting;
+        let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count, is_interrupted, .. } } =
+            waiting;
+        // JMS takes a message for redelivered only by its count.
+        let delivery_count = delivery_count.saturating_add(u32::from(is_interrupted && P::FORMAT == Format::Amqp10));
         let is_kept = P::ALSO_TAKES_AMQP10 && !self.has_view && Format::of(&record) == Ok(Format::Amqp10);
         let format = if is_kept { Format::Amqp10 } else { P::FORMAT };
         let mut envelope = Envelope { seq, redelivered, delivery_count, format, more_keys: Box::default() };

@@ -27,6 +27,9 @@ impl Consuming {
             if self.count_settled(cx.shared, endpoint, disposition, settled)
                 && let Some(group) = self.group_of(cx.shared, settled.consumer, settled.queue)
             {
+                if disposition == Disposition::Abandon {
+                    endpoint.excuse(cx.shared, group);
+                }
                 endpoint.chunk(cx.shared, group).settle(disposition, settled.queue, settled.consumer, settled.range);
             }
         }
@@ -58,7 +61,7 @@ impl Consuming {
     fn count_settled(
         &mut self,
         shared: &mut Shared,
-        endpoint: &Endpoint,
+        endpoint: &mut Endpoint,
         disposition: Disposition,
         settled: &Settled,
     ) -> bool {
@@ -69,6 +72,9 @@ impl Consuming {
         shared.client.tally.settled += count;
         if disposition == Disposition::Ack {
             shared.client.tally.with_queue(endpoint.number, settled.queue).add(Count::Ack, count);
+            endpoint.interruptions = shared.client.interruptions;
+        } else if disposition != Disposition::Discard {
+            self.recall_surplus(shared, endpoint, settled.consumer);
         }
         if settled.consumer == ConsumerKey::GET {
             return true;

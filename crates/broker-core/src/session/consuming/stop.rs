@@ -4,7 +4,7 @@
 
 use capabilities::Capability;
 use queue::{Command, Reply};
-use replication::{Answer, ChunkReplies};
+use replication::{Answer, ChunkReplies, injected_bugs};
 
 use super::{
     super::{
@@ -23,6 +23,8 @@ pub(super) struct Stop {
     pub(super) keep_up_to: u64,
     /// The queue's last delivery, once it has answered.
     last_seq: Option<u64>,
+    /// The number of earlier stops whose answers are still to come, and say nothing of this one.
+    superseded: u32,
 }
 
 /// The credit that a stop takes away.
@@ -44,7 +46,9 @@ impl Consumer {
         kind: StopKind,
         keep_up_to: u64,
     ) {
-        self.stop = Some(Stop { kind, keep_up_to, last_seq: None });
+        let unanswered = self.stop.filter(|stop| stop.last_seq.is_none());
+        let superseded = unanswered.map_or(0, |stop| stop.superseded + 1);
+        self.stop = Some(Stop { kind, keep_up_to, last_seq: None, superseded });
         self.reserve.granted = 0;
         let at = self.submit_stop(shared, endpoint, number, kind, keep_up_to);
         endpoint.chunk(shared, self.group).pending.stops.push((at, number));
@@ -98,6 +102,36 @@ impl Consumer {
 }
 
 impl Consuming {
+    /// Recalls what a consumer has beyond its client's room, which would overtake a message that the client requeues now.
+    pub(super) fn recall_surplus(&mut self, shared: &mut Shared, endpoint: &mut Endpoint, number: u32) {
+        let shared_room = u64::from(self.shared_prefetch).saturating_sub(self.unacked);
+        let Some(consumer) = self.consumers.get_mut(number).filter(|consumer| consumer.is_held()) else { return };
+        let sent_up_to = consumer.last_wanted(0);
+        let has_surplus = match (consumer.stop, &consumer.credit) {
+            (Some(stop), _) => stop.keep_up_to > sent_up_to,
+            (None, Some(credit)) if self.shared_prefetch > 0 => credit.granted() > consumer.last_wanted(shared_room),
+            (None, _) => false,
+        };
+        let has_reserve = consumer.reserve.granted > 0;
+        if !(has_surplus || has_reserve)
+            || consumer.is_cancelled
+            || !has_recall(shared)
+            || injected_bugs::reserve_overtakes()
+        {
+            return;
+        }
+        let kind = consumer.stop.map_or(StopKind::Reserve, |stop| stop.kind);
+        let keep_up_to = consumer.stop.map_or(sent_up_to, |stop| stop.keep_up_to.min(sent_up_to));
+        consumer.begin_stop(shared, endpoint, number, kind, keep_up_to);
+        consumer.reserve.has_requeued = true;
+        if let Some(credit) = &mut consumer.credit {
+            credit.lower_to(keep_up_to);
+        }
+        if let Some(credit) = &mut consumer.explicit {
+            credit.granted = 0;
+        }
+    }
+
     /// Takes the answer to the stop at position `at` of a chunk.
     pub(crate) fn stop_answered(
         &mut self,
@@ -108,7 +142,12 @@ impl Consuming {
         at: usize,
     ) {
         let Some(consumer) = self.consumers.get_mut(number) else { return };
-        let Some(Stop { kind, keep_up_to, .. }) = consumer.stop else { return };
+        let Some(stop) = &mut consumer.stop else { return };
+        if stop.superseded > 0 {
+            stop.superseded -= 1;
+            return;
+        }
+        let Stop { kind, keep_up_to, .. } = *stop;
         let (last_seq, ready, is_labelling) = match replies {
             ChunkReplies::Applied(answers) => match answers.get(at) {
                 Some(&Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling })) => {
@@ -119,11 +158,12 @@ impl Consuming {
             },
             // Nothing was granted since, so a second stop takes back no more than the first.
             ChunkReplies::AppliedUnanswered => {
+                consumer.stop = None;
                 return consumer.begin_stop(cx.shared, endpoint, number, kind, keep_up_to);
             }
             ChunkReplies::Unavailable => return,
         };
-        consumer.stop = Some(Stop { kind, keep_up_to, last_seq: Some(last_seq) });
+        consumer.stop = Some(Stop { kind, keep_up_to, last_seq: Some(last_seq), superseded: 0 });
         consumer.answer_flow(cx, endpoint, keep_up_to, last_seq, ready);
         if is_labelling && let Some(credit) = &mut consumer.explicit {
             credit.await_labels();

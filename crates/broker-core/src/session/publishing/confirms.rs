@@ -142,6 +142,7 @@ impl Publishing {
             cx.protocol.confirm(endpoint.number, range, true);
         }
         for range in verdicts.failed {
+            cx.shared.client.note_interruption();
             cx.protocol.confirm(endpoint.number, range, false);
         }
     }

@@ -74,3 +74,19 @@ async fn the_receipt_of_a_send_follows_only_a_successful_commit() {
         assert_eq!(peer.ask(end).await, answer);
     }
 }
+
+#[tokio::test]
+async fn a_commit_fails_if_a_message_that_it_acknowledges_was_requeued_meanwhile() {
+    for (mode, acked, requeued) in [("client-individual", "a", "a"), ("client", "b", "a")] {
+        let (_fake, _broker, mut client, mut peer) = start().await;
+        peer.ask(&format!("{SEND} |a; {SEND} |b; SUBSCRIBE id:s destination:/queue/q ack:{mode}")).await;
+        let (acked, requeued) = (peer.ids[acked].clone(), peer.ids[requeued].clone());
+        peer.ask(&format!(
+            "BEGIN transaction:t; ACK id:{acked} transaction:t; {SEND} transaction:t |c; NACK id:{requeued}"
+        ))
+        .await;
+        assert_eq!(peer.ask("COMMIT transaction:t receipt:1").await, "ERROR Bad transaction 1");
+        drop(peer);
+        assert_eq!(client.declare("q").await.message_count, 2, "{mode}");
+    }
+}

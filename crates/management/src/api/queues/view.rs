@@ -26,6 +26,8 @@ struct Draft {
     queue: QueueId,
     group: GroupId,
     is_stream: bool,
+    /// Neither a stream nor the state of MQTT has them.
+    has_fates: bool,
     view: Queue,
 }
 
@@ -127,7 +129,13 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &metadata::Queue)
         view.group = Some(queue.group.0);
         view.group_size = Some(machine.cluster().size_of(queue.group).count());
     }
-    Draft { queue: queue.id, group: queue.group, is_stream: queue.is_stream(), view }
+    Draft {
+        queue: queue.id,
+        group: queue.group,
+        is_stream: queue.is_stream(),
+        has_fates: !queue.is_stream() && !queue.is_state(),
+        view,
+    }
 }
 
 /// Returns how full this node's replica is, or else what other nodes have reported; `None` if neither is known yet.
@@ -175,6 +183,7 @@ fn statistics(app: &App, draft: &Draft, levels: &Levels) -> QueueStatistics {
         message_bytes_delayed: levels.delayed_bytes,
         messages_dlx: levels.dead_letters,
         message_bytes_dlx: levels.dead_letter_bytes,
+        message_fates: levels.fates().filter(|_| draft.has_fates),
         memory: app.view.queue_memory(draft.group, draft.queue).unwrap_or(levels.memory).max(EMPTY_QUEUE_BYTES),
         consumer_utilisation: utilisation,
         consumer_capacity: utilisation,

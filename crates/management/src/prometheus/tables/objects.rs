@@ -1,5 +1,6 @@
 //! Metrics of queues, exchanges and vhosts. Without labels they are the sums over the node.
 
+use api_documents::Fates;
 use broker_core::statistics::{Activity, Count};
 
 use super::super::{
@@ -94,6 +95,36 @@ pub(crate) const QUEUE_SAMPLES: Family<QueueSample> = Family {
             queue.memory.map_or(Unknown, Whole)
         }),
     ],
+};
+
+/// The fate of the messages of one queue, apart from those that it has discarded.
+pub(crate) const QUEUE_FATES: Family<Fates> = Family {
+    name: "queue_fate_metrics",
+    labels: QUEUE,
+    columns: &[
+        counter(
+            "quorate_queue_messages_published_total",
+            "Messages accepted, which are consumed, held or discarded; only per queue",
+            |fates| Whole(fates.published),
+        ),
+        counter("quorate_queue_messages_consumed_total", "Messages acknowledged; only per queue", |fates| {
+            Whole(fates.consumed)
+        }),
+        gauge("quorate_queue_messages_held", "Ready, unacknowledged and delayed messages; only per queue", |fates| {
+            Whole(fates.held)
+        }),
+    ],
+};
+
+/// The messages that one queue has discarded for one reason.
+pub(crate) const QUEUE_DISCARDS: Family<u64> = Family {
+    name: QUEUE_FATES.name,
+    labels: &["vhost", "queue", "reason"],
+    columns: &[counter(
+        "quorate_queue_messages_discarded_total",
+        "Messages dropped or dead-lettered; only per queue",
+        |count| Whole(*count),
+    )],
 };
 
 /// Where queues are.

@@ -110,9 +110,10 @@ export interface Queue extends Totals {
   online?: string[];
   consumer_details?: Consumer[];
   head_message_timestamp?: number | null;
-  /** In seconds. */
   messages_delayed?: number;
   messages_dlx?: number;
+  message_fates?: { published: number; consumed: number; held: number; discarded: Record<string, number> };
+  /** In seconds. */
   head_message_age?: number | null;
   paused?: boolean;
   idle_since?: string;

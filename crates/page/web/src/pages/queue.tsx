@@ -144,7 +144,8 @@ function Pause({ queue: { vhost, name, paused = false }, done }: { queue: Docume
 }
 
 /** Streams have neither: only retention removes their messages. */
-function MoveAndPurge({ queue: { vhost, name, messages_ready = 0 }, live }: { queue: Document; live: Live<Document> }) {
+function MoveAndPurge({ queue, live }: { queue: Document; live: Live<Document> }) {
+  const { vhost, name, messages_ready = 0, messages_delayed = 0, messages_dlx = 0 } = queue;
   return (
     <>
       <Action
@@ -175,7 +176,7 @@ function MoveAndPurge({ queue: { vhost, name, messages_ready = 0 }, live }: { qu
       </Action>
       <Action
         label="Purge…"
-        title={`Delete ${plural(messages_ready, "message")}?`}
+        title={`Delete ${plural(messages_ready + messages_delayed + messages_dlx, "message")}?`}
         kind="danger"
         typed={name}
         run={async () => {
@@ -184,7 +185,7 @@ function MoveAndPurge({ queue: { vhost, name, messages_ready = 0 }, live }: { qu
         }}
         done={live.reload}
       >
-        <p>Unacknowledged messages are not deleted.</p>
+        <p>Delayed messages and waiting dead letters are deleted too. Unacknowledged messages are not.</p>
       </Action>
     </>
   );
@@ -248,6 +249,14 @@ function Curves({ queue }: { queue: Document }) {
   );
 }
 
+function fates({ published, consumed, held, discarded }: NonNullable<Document["message_fates"]>): string {
+  const reasons = Object.entries(discarded).filter(([, messages]) => messages > 0);
+  const total = reasons.reduce((sum, [, messages]) => sum + messages, 0);
+  const details = reasons.map(([reason, messages]) => `${reason.replace("_", " ")}: ${count(messages)}`).join(", ");
+  const sum = `${count(consumed)} consumed + ${count(held)} held + ${count(total)} discarded`;
+  return `${count(published)} published = ${sum}${details === "" ? "" : ` (${details})`}`;
+}
+
 function About({ queue }: { queue: Document }) {
   const { vhost, policy, operator_policy: operator, members = [], online = [], leader } = queue;
   const head = queue.head_message_timestamp;
@@ -295,6 +304,7 @@ function About({ queue }: { queue: Document }) {
           queue.idle_since !== undefined && ["Idle since", time(Date.parse(queue.idle_since))],
         ]}
         wide={[
+          queue.message_fates !== undefined && ["Since its declaration", fates(queue.message_fates)],
           ["Features", <Features of={queue} />],
           queue.type === "stream" && ["Retention", retention(queue)],
           ["Arguments", <Pairs of={queue.arguments} />],

@@ -170,7 +170,7 @@ impl History {
         } else if self.closed.contains(&key) {
             self.rig.model.settle(record, SettlementKind::Return { failed: true }, None);
         }
-        let finish = Finish { id, is_commit, queues: vec![QUEUE], budget: usize::MAX };
+        let finish = Finish { id, is_commit, queues: vec![QUEUE], budget: usize::MAX, keeps_locks: false };
         self.rig.run(me(), TransactionStep::Finish(finish).into());
     }
 

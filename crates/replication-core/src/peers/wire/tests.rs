@@ -75,6 +75,7 @@ fn results() -> impl Strategy<Value = AnswerResult> {
 fn delivered() -> impl Strategy<Value = DeliveredRecord> {
     let counts = prop_oneof![3 => Just(0), 1 => 0_u32..1_000_000];
     (bytes(), any::<bool>(), counts).prop_map(|(record, redelivered, delivery_count)| DeliveredRecord {
+        is_interrupted: redelivered && delivery_count % 2 == 0,
         is_lost: record.is_empty(),
         record,
         redelivered,

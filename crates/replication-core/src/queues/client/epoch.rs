@@ -79,9 +79,12 @@ impl GroupClient {
 
 impl Inner {
     pub(super) fn note_unclosed(&mut self, dropped: &[Pending]) {
-        let origins = dropped.iter().map(|pending| &pending.origin).filter(|origin| !origin.closes.is_empty());
-        self.unclosed.get_or_insert_default().extend(origins.map(|origin| {
-            let mut request = Request::new(origin.address, origin.session, vec![Command::CloseSession]);
+        let closing = dropped.iter().filter(|pending| !pending.origin.closes.is_empty());
+        self.unclosed.get_or_insert_default().extend(closing.map(|Pending { origin, chunk, .. }| {
+            let chunk = proto::chunk::decode(chunk.clone()).expect("this node has encoded the chunk");
+            let loss = chunk.commands.into_iter().find(|command| *command == Command::NodeLoss);
+            let commands = loss.into_iter().chain([Command::CloseSession]).collect();
+            let mut request = Request::new(origin.address, origin.session, commands);
             request.origin.closes.clone_from(&origin.closes);
             request
         }));

@@ -85,6 +85,7 @@ mod tests {
             message: MessageRef::default(),
             size: *size,
             redelivered: false,
+            is_interrupted: false,
             delivery_count: 0,
         };
         let messages = sizes.iter().map(message).collect();

@@ -1,6 +1,10 @@
 //! Divides a request whose queues are in several groups, and joins the answers.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 use queue::{Command, Finish, Move, Refusal, Reply, SlotRange, TransactionStep};
@@ -25,14 +29,20 @@ pub(super) fn by_group(request: Request, places: &Places, sessions: &Arc<dyn Ses
     let group_of = |queue| places.group_of(address, queue);
     let mut answers = vec![Answer::Reply(Reply::Done); commands.len()];
     let mut parts = BTreeMap::<GroupId, (Vec<usize>, Vec<Command>)>::new();
+    let (mut loss_at, mut told_of_loss) = (None, BTreeSet::new());
     for (at, command) in commands.into_iter().enumerate() {
-        let mut add = |group, command| parts.entry(group).or_default().extend([(at, command)]);
+        let mut add = |group, command| {
+            let loss = loss_at.filter(|_| told_of_loss.insert(group)).map(|at| (at, Command::NodeLoss));
+            parts.entry(group).or_default().extend(loss.into_iter().chain([(at, command)]));
+        };
         let first_queue = command.queues().next();
         match (command, first_queue) {
             // In a group it would also end the session in queues with other addresses, whose last acks may be on their way.
             (Command::CloseSession, _) => {
                 closes.iter().for_each(|&queue| add(group_of(queue), Command::Move(Move::Leave { queue })))
             }
+            // It holds for the later commands, in whichever group.
+            (Command::NodeLoss, _) => loss_at = Some(at),
             (command, None) => add(address, command),
             (Command::Enqueue(enqueue), _) => {
                 enqueue.split_by(group_of).for_each(|(group, part)| add(group, Command::Enqueue(part)))

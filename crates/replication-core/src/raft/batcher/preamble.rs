@@ -1,28 +1,50 @@
-//! A chunk that goes ahead of all others once it is due, without an entry of its own.
+//! The commands that a shard's leader puts ahead of an entry's chunks, without an entry of their own.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::Arc;
 
-use super::{Batcher, State, Submission};
+use capabilities::{Capability, DataFormat};
+use parking_lot::Mutex;
+use queue::Command;
 
+use super::Batcher;
+use crate::clock::ClusterTime;
+
+/// The cluster's data format, as this node has applied it.
+pub(crate) type ClusterFormat = Arc<Mutex<DataFormat>>;
+
+/// What one leadership has to tell its machine.
 #[derive(Debug)]
-pub(super) struct Preamble {
-    is_due: Arc<AtomicBool>,
-    submission: Submission,
+pub(crate) struct Preamble {
+    cluster: ClusterFormat,
+    /// The group's format after the entries that were proposed.
+    format: DataFormat,
+    /// Set if the group may have been unavailable since the last entry.
+    has_lapsed: bool,
 }
 
-impl Batcher {
-    /// Puts a chunk at the start of this term's first entry that is proposed after `is_due` has been set.
-    pub(crate) fn set_preamble(&self, is_due: Arc<AtomicBool>, submission: Submission) {
-        self.state.lock().preamble = Some(Preamble { is_due, submission });
+impl Preamble {
+    pub(crate) fn new(cluster: ClusterFormat, format: DataFormat) -> Self {
+        Preamble { cluster, format, has_lapsed: true }
+    }
+
+    /// Returns the commands for the next entry.
+    pub(super) fn take(&mut self, time: ClusterTime) -> Vec<Command> {
+        let cluster = *self.cluster.lock();
+        let mut commands = Vec::from_iter(queue::switch_command(self.format, cluster));
+        self.format = self.format.at_least(cluster);
+        if std::mem::take(&mut self.has_lapsed) && self.format.has(Capability::PatientExpiry) {
+            commands.push(Command::Resume);
+        }
+        commands.extend(time.doubt(self.format));
+        commands
     }
 }
 
-impl State {
-    pub(super) fn take_due_preamble(&mut self) -> Option<Submission> {
-        let preamble = self.preamble.take_if(|preamble| preamble.is_due.load(Ordering::Acquire))?;
-        Some(preamble.submission)
+impl Batcher {
+    /// Notes that no majority answers this leader.
+    pub(crate) fn note_lapse(&self) {
+        if let Some(preamble) = &mut self.state.lock().preamble {
+            preamble.has_lapsed = true;
+        }
     }
 }

@@ -44,6 +44,9 @@ impl<M: Machine> Group<M> {
             let is_idle = std::mem::replace(&mut last, self.log.last_log_id()) == last;
             is_quiet = is_idle && unanswered < heartbeat * MISSED_BEATS;
             let overdue = lateness.observe(unanswered, self.overdue(unanswered));
+            if overdue.is_some() {
+                self.batcher.note_lapse();
+            }
             let silence = self.timers.election_max * 2 + self.health.starvation.allowance();
             if !self.is_silent.load(Ordering::Relaxed) && may_send(overdue, silence) {
                 self.raft.trigger().heartbeat().await?;
