@@ -105,7 +105,8 @@ pub fn install(packages: &[&str]) -> Result<()> {
         command.args(args).env("DEBIAN_FRONTEND", "noninteractive");
         command
     };
-    let install = [&["install", "-y"], packages].concat();
+    // A new machine often runs its unattended upgrades just now.
+    let install = [&["install", "-y", "-o", "DPkg::Lock::Timeout=600"], packages].concat();
     if shell::quiet(&mut apt(&install)).is_err() {
         // The package lists of a fresh machine or image are empty or old.
         shell::quiet(&mut apt(&["update"]))?;
