@@ -6,8 +6,8 @@ use std::{collections::BTreeSet, time::Duration};
 use capabilities::Capability;
 use futures_util::future::join_all;
 use metadata::{ClusterCommand, MoveCommand};
-use queue::{Chunk, Command, Producer};
-use types::{Blob, NodeId, SessionId};
+use queue::Command;
+use types::{NodeId, SessionId};
 
 use crate::{
     meta::supervisor::{Chores, Supervisor},
@@ -47,7 +47,7 @@ impl Supervisor<ShardMachine, Reconcile> {
             self.group.batcher.push(system_chunk(lost().chain(commands.iter().cloned()).collect()));
         }
         for (session, command) in of_sessions {
-            self.group.batcher.push(chunk_for(session, lost().chain([command]).collect()));
+            self.group.batcher.push(Submission::of_leader(session, lost().chain([command]).collect()));
         }
         // Before metadata says otherwise, the group has no learners.
         self.reconfigure(BTreeSet::clone).await;
@@ -147,13 +147,7 @@ pub(crate) fn node_over(known: queue::NodePresence, verdict: Verdict) -> Option<
 
 /// Encodes a chunk of the group's own commands. It belongs to no node, so it has no number.
 pub fn system_chunk(commands: Vec<Command>) -> Submission {
-    chunk_for(SessionId::default(), commands)
-}
-
-/// Encodes commands that the leader proposes on behalf of a session. The session gets no reply.
-fn chunk_for(session: SessionId, commands: Vec<Command>) -> Submission {
-    let chunk = Chunk { producer: Producer::default(), seq: 0, session, commands, slots: 0, epoch: 0 };
-    Submission::new(proto::chunk::encode(&chunk), Blob::default())
+    Submission::of_leader(SessionId::default(), commands)
 }
 
 #[cfg(test)]

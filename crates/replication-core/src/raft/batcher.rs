@@ -14,9 +14,9 @@ use std::{collections::VecDeque, sync::atomic::AtomicUsize};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
-use queue::Command;
+use queue::{Chunk, Command};
 use tokio::sync::{Notify, watch};
-use types::{Blob, GroupId, NodeId, QueueId, Timestamp};
+use types::{Blob, GroupId, NodeId, QueueId, SessionId, Timestamp};
 
 pub use self::pause::Pause;
 pub(crate) use self::preamble::{ClusterFormat, Preamble};
@@ -26,7 +26,6 @@ use self::{
 };
 use crate::{
     clock::ClusterTime,
-    queues::chores::system_chunk,
     raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
     raft_types::Batch,
 };
@@ -99,6 +98,11 @@ impl Submission {
     /// Returns a submission that is proposed as soon as possible.
     pub(crate) fn new(chunk: Bytes, blob: Blob) -> Self {
         Submission { chunk, blob, deferrable_in: Vec::new() }
+    }
+
+    /// Encodes commands that the leader proposes on behalf of a session. They have no number, and get no reply.
+    pub(crate) fn of_leader(session: SessionId, commands: Vec<Command>) -> Self {
+        Submission::new(proto::chunk::encode(&Chunk { session, commands, ..Chunk::default() }), Blob::default())
     }
 
     fn bytes(&self) -> usize {
@@ -223,7 +227,7 @@ impl Batcher {
         let preamble = state.preamble.as_mut().map(|preamble| preamble.take(time)).unwrap_or_default();
         drop(state);
         if !preamble.is_empty() {
-            chunks.insert(0, system_chunk(preamble));
+            chunks.insert(0, Submission::of_leader(SessionId::default(), preamble));
         }
         Some(assemble(&chunks, self.time(time.earliest)))
     }
