@@ -60,7 +60,7 @@ class Broker:
 class Cluster(Broker):
     """Nodes of Quorate. Requests go to the first that is running. All clusters have the same name."""
 
-    def __init__(self, folder: Path, size: int, settings: str = "") -> None:
+    def __init__(self, folder: Path, size: int, settings: str = "", is_small: bool = True) -> None:
         self.folder = folder
         self.ports = {
             f"n{number}": {kind: next(PORTS) for kind in ("amqp", "http", "peer")} for number in range(1, size + 1)
@@ -70,18 +70,32 @@ class Cluster(Broker):
         for name, ports in self.ports.items():
             lines = [f'listen.{kind} = "{HOST}:{port}"' for kind, port in ports.items()]
             lines += ['listen.stream = "off"', f'node.name = "{name}"', f'node.data_dir = "{folder / name}"']
-            lines += [f"cluster.nodes = [{nodes}]", "cluster.shards = 3", "storage.memory_mb = 64"]
+            lines += [f"cluster.nodes = [{nodes}]"]
+            lines += ["cluster.shards = 3", "storage.memory_mb = 64"] if is_small else []
             lines += ['auth.password_hashing = "rabbit_password_hashing_sha256"', settings]
             (folder / f"{name}.toml").write_text("\n".join(lines))
 
     def start(self) -> None:
         """Starts the nodes that are not running, and waits until all are ready."""
-        for name in self.ports.keys() - self.processes.keys():
+        self.launch(*self.ports.keys() - self.processes.keys())
+        until(lambda: all(map(self._is_ready, self.ports)), f"the nodes in {self.folder}")
+
+    def launch(self, *names: str, **variables: str) -> None:
+        """Starts these nodes, without waiting for them."""
+        for name in names:
             with (self.folder / f"{name}.log").open("a") as log:
                 command = [BINARY, "server", "--config", str(self.folder / f"{name}.toml")]
-                self.processes[name] = subprocess.Popen(command, env={}, stdout=log, stderr=log)
-        until(lambda: all(map(self._is_ready, self.ports)), f"the nodes in {self.folder}")
+                self.processes[name] = subprocess.Popen(command, env=variables, stdout=log, stderr=log)
         self._choose_node()
+
+    def stop(self, name: str) -> None:
+        """Asks a node to stop, and waits until it has."""
+        self.processes[name].terminate()
+        self.processes.pop(name).wait(TIMEOUT_S)
+        self._choose_node()
+
+    def log(self, name: str) -> str:
+        return (self.folder / f"{name}.log").read_text()
 
     def kill(self, *names: str) -> None:
         """Kills these nodes, or all."""

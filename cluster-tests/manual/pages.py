@@ -30,6 +30,7 @@ SKIPPED_BLOCKS = {
     r"(^|\| )(apt|install|systemctl) ": "needs the installed package and systemd",
     r"^rabbitmqctl export_definitions ": "needs RabbitMQ",
     r"^age-keygen ": "needs age; cluster-tests/links runs these commands",
+    r"^quorate backup salvage ": "needs a damaged store; cluster-tests/links runs this command",
     r"^quorate (ctl migrate|restore) ": "needs a second cluster; cluster-tests/links runs these commands",
 }
 

@@ -2,12 +2,15 @@
 //!
 //! A `cell` is one combination of a kind of file (`files`), a `harm`, and a victim. It runs on a `rig`: a small cluster
 //! that is filled with known `messages` once, and reset before each cell. Several rigs run at once. `replicated` has
-//! the cells of three nodes, `single` those of one, and `several` those with more than one fault.
+//! the cells of three nodes, `single` those of one, `several` those with more than one fault,
+//! `outage` those whose fault passes, and `recoveries` those in which a recovery is killed or has no room.
 
 mod cell;
 mod files;
 mod harm;
 mod messages;
+mod outage;
+mod recoveries;
 mod replicated;
 mod rig;
 mod several;
@@ -26,7 +29,10 @@ use rand::{SeedableRng, rngs::StdRng};
 use sha2::{Digest, Sha256};
 
 pub use self::cell::{Cell, cells};
-use self::{cell::Case, rig::Rig};
+use self::{
+    cell::{Case, Disks},
+    rig::Rig,
+};
 pub(crate) use self::{
     files::{Family, Kind},
     harm::Harm,
@@ -36,15 +42,16 @@ pub(crate) use self::{
 };
 use crate::{stage::Setting, world};
 
-/// The sizes of the rigs' clusters, each with the most rigs of that size. Cells mostly wait for timers of the nodes, so
+/// The sizes and disks of the rigs' clusters, each with the most rigs of that kind. Cells mostly wait for timers of the nodes, so
 /// these keep two cores busy.
-const RIGS: [(usize, usize); 2] = [(3, 6), (1, 2)];
+const RIGS: [(usize, Disks, usize); 3] = [(3, Disks::Roomy, 6), (1, Disks::Roomy, 2), (3, Disks::Tight, 2)];
 /// The number of cells for which it pays to fill another rig.
 const CELLS_PER_RIG: usize = 3;
 
 /// The cells that wait for a rig of one size.
 struct Backlog {
     nodes: usize,
+    disks: Disks,
     cells: Vec<Cell>,
     next: AtomicUsize,
 }
@@ -58,14 +65,14 @@ pub(crate) fn run(cells: &[Cell], setting: &Setting) -> usize {
     // The nodes of the last scenario still run.
     world::sweep(&setting.world);
     let began = Instant::now();
-    let backlogs = RIGS.map(|(nodes, _)| {
-        let cells = cells.iter().copied().filter(|cell| cell.nodes() == nodes).collect();
-        Backlog { nodes, cells, next: AtomicUsize::new(0) }
+    let backlogs = RIGS.map(|(nodes, disks, _)| {
+        let cells = cells.iter().copied().filter(|cell| cell.nodes() == nodes && cell.1 == disks).collect();
+        Backlog { nodes, disks, cells, next: AtomicUsize::new(0) }
     });
     let passed = AtomicUsize::new(0);
     thread::scope(|scope| {
         let mut number = 0;
-        for (backlog, (_, rigs_max)) in backlogs.iter().zip(RIGS) {
+        for (backlog, (.., rigs_max)) in backlogs.iter().zip(RIGS) {
             for _ in 0..backlog.cells.len().div_ceil(CELLS_PER_RIG).min(rigs_max) {
                 number += 1;
                 let passed = &passed;
@@ -84,7 +91,7 @@ pub(crate) fn run(cells: &[Cell], setting: &Setting) -> usize {
 
 /// Fills a rig, and runs cells on it until none is left.
 fn work(number: u16, backlog: &Backlog, setting: &Setting, passed: &AtomicUsize) -> Result<()> {
-    let mut rig = Rig::build(number, backlog.nodes, setting)?;
+    let mut rig = Rig::build(number, backlog.nodes, backlog.disks, setting)?;
     while let Some(cell) = backlog.cells.get(backlog.next.fetch_add(1, Ordering::Relaxed)) {
         let began = Instant::now();
         let result = run_cell(&mut rig, *cell, setting.seed);
@@ -112,6 +119,9 @@ fn run_cell(rig: &mut Rig, cell: Cell, seed: u64) -> Result<()> {
         Case::Single(damage) => single::run(rig, damage, rng),
         Case::Bodies { kind, victims, finder } => several::different_bodies(rig, kind, victims, finder),
         Case::PeerDown(kind, harm) => several::while_a_peer_is_down(rig, kind, harm, rng),
+        Case::Outage(outage) => outage::run(rig, outage, rng),
+        Case::Killed(recovery) => recoveries::killed(rig, recovery, rng),
+        Case::NoRoom(recovery) => recoveries::without_room(rig, recovery, rng),
     }
 }
 

@@ -257,11 +257,20 @@ impl Services {
 
     /// Lets a publish pass an alarm, until as much has passed as one client may have in flight.
     pub(crate) fn excuse(&self, bytes: usize) -> bool {
+        self.excuse_up_to(self.config.in_flight_bytes_max, bytes)
+    }
+
+    /// Does so with a connection's first publish. Half of the allowance is kept for publishes that hold up acknowledgements.
+    pub(crate) fn excuse_first(&self, bytes: usize) -> bool {
+        self.excuse_up_to(self.config.in_flight_bytes_max / 2, bytes)
+    }
+
+    fn excuse_up_to(&self, limit: usize, bytes: usize) -> bool {
         if self.alarm().is_none() {
             return true;
         }
         let mut excused = self.excused_bytes.lock();
-        if *excused >= self.config.in_flight_bytes_max {
+        if *excused >= limit {
             return false;
         }
         *excused += bytes;

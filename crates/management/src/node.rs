@@ -65,6 +65,8 @@ pub struct Process {
     pub other_amqp_protocols: Vec<&'static str>,
     /// Set if the listeners of other protocols than AMQP also serve WebSocket, where the protocol has it.
     pub has_websocket: bool,
+    /// Why the data with which it has started may be outdated.
+    pub outdated: Option<String>,
 }
 
 impl std::fmt::Debug for Node {
@@ -103,6 +105,11 @@ impl Node {
 }
 
 impl Health for Node {
+    fn outdated(&self) -> Option<String> {
+        let is_alone = || self.replication.leader(GroupId::META).is_none() && !self.replication.has_caught_up();
+        self.process.outdated.clone().filter(|_| is_alone())
+    }
+
     fn readiness(&self) -> Result<(), Vec<String>> {
         let mut reasons = Vec::new();
         match self.replication.own_state() {
@@ -121,6 +128,7 @@ impl Health for Node {
         if lost.is_most() {
             reasons.push(lost.to_string());
         }
+        reasons.extend(self.outdated());
         let behind: Vec<String> = self.replication.left_behind_in().iter().map(GroupId::to_string).collect();
         if !behind.is_empty() {
             reasons
@@ -270,7 +278,7 @@ impl LocalProcess for Node {
     }
 
     fn process(&self) -> ProcessView {
-        let Process { started, data_dir, listeners, other_amqp_protocols, has_websocket } = &self.process;
+        let Process { started, data_dir, listeners, other_amqp_protocols, has_websocket, .. } = &self.process;
         let limits = self.resources.limits();
         // A node that is drained does not listen for AMQP.
         let is_serving = self.is_serving.load(Ordering::Relaxed);
@@ -283,6 +291,7 @@ impl LocalProcess for Node {
             memory_limit: limits.memory,
             disk_free: self.resources.disk_free(),
             disk_free_limit: limits.disk_free,
+            disk_alarm_below: self.resources.disk_alarm_below(),
             listeners: listeners.iter().filter(|(protocol, _)| is_open(protocol)).copied().collect(),
             other_amqp_protocols: other_amqp_protocols.clone(),
             has_websocket: *has_websocket,

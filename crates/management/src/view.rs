@@ -168,8 +168,10 @@ pub struct ProcessView {
     pub memory_limit: Option<u64>,
     /// Free space on the disk of the data directory. Unit: bytes.
     pub disk_free: Option<u64>,
-    /// Below this free space, publishers are blocked. Unit: bytes.
+    /// The free space that is to be left beside what the store needs. Unit: bytes.
     pub disk_free_limit: u64,
+    /// Below this free space, publishers are blocked. Unit: bytes.
+    pub disk_alarm_below: u64,
     /// The protocols that the node listens for now (`amqp`, `http`, `clustering`), and at which addresses.
     pub listeners: Vec<(&'static str, SocketAddr)>,
     /// The protocols that the AMQP listeners serve besides AMQP 0-9-1: `amqp10` and `websocket`.

@@ -3,6 +3,7 @@
 
 mod one_queue;
 mod restore;
+mod salvage;
 mod source;
 
 use std::{
@@ -35,6 +36,8 @@ pub(crate) enum Command {
     },
     /// Adds the messages of one queue in a backup to a running cluster, and declares the queue if it is missing
     RestoreQueue(Box<one_queue::Args>),
+    /// Writes all that can be read of a damaged or set-aside store into a backup, and says what is missing
+    Salvage(salvage::Args),
 }
 
 impl Command {
@@ -42,6 +45,7 @@ impl Command {
         match self {
             Command::Verify { file, list, keys } => verify(file, keys, *list)?,
             Command::RestoreQueue(args) => args.run()?,
+            Command::Salvage(args) => args.run()?,
         }
         Ok(ExitCode::SUCCESS)
     }

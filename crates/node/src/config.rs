@@ -51,6 +51,7 @@ pub(crate) use self::{
     ports::Port,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
     security::SendersSection,
+    security::read_seal_keys,
     spelling::is_slip,
     stomp::StompSection,
     stream::StreamSection,
@@ -179,6 +180,8 @@ pub(crate) struct ClusterSection {
     /// The cluster that was founded. Empty: none, as far as is known.
     pub id: String,
     pub rejoin: bool,
+    /// Names a restore of all volumes. Empty: none.
+    pub restored: String,
     /// Keeps the data format, so that nodes can be downgraded.
     pub hold_upgrade: bool,
     /// Shard groups of a new cluster; zero chooses by the number of cores.

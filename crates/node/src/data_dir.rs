@@ -5,11 +5,16 @@
 use std::{
     fs::{self, Permissions},
     io,
-    os::unix::fs::PermissionsExt,
+    os::unix::fs::{MetadataExt, PermissionsExt},
     path::Path,
 };
 
-use rustix::{fs::Mode, process::umask};
+use anyhow::Context;
+use rustix::{
+    fs::Mode,
+    process::{Gid, Uid, geteuid, umask},
+    thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
+};
 use storage::damage;
 
 use crate::token;
@@ -19,6 +24,24 @@ const OTHERS: u32 = 0o007;
 /// Makes private all files and directories that the process creates from now on.
 pub(crate) fn create_files_private() {
     umask(umask(Mode::all()) | Mode::RWXO);
+}
+
+/// Has root go on as the owner of the store, or else of the data directory or its parent, so that the node can read what a
+/// command writes there. It applies to this thread, and to those that it starts later.
+///
+/// # Errors
+/// When the system refuses the change.
+pub(crate) fn act_as_owner(dir: &Path) -> anyhow::Result<()> {
+    let store = damage::store(dir);
+    let nearest = store.ancestors().take(3).find_map(|path| fs::metadata(path).ok());
+    let Some(owned) = nearest.filter(|owned| geteuid().is_root() && owned.uid() != 0) else { return Ok(()) };
+    let (user, group) = (Uid::from_raw(owned.uid()), Gid::from_raw(owned.gid()));
+    set_thread_groups(&[group])
+        .and_then(|()| set_thread_res_gid(group, group, group))
+        .and_then(|()| set_thread_res_uid(user, user, user))
+        .with_context(|| {
+            format!("cannot act as the owner of {}: run this command as user {}", dir.display(), owned.uid())
+        })
 }
 
 /// Makes private the secrets that are in the data directory already. A failure is logged, and does not stop the node.

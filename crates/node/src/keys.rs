@@ -112,6 +112,10 @@ pub(crate) const KEYS: &[Key] = &[
         "Whether a node that was removed from the cluster moves its old data aside at its next start and joins as a new node",
     ),
     key(
+        "cluster.restored",
+        "Set this to a new label, the same on all nodes, after restoring all their volumes from snapshots; each group then continues from the latest copy",
+    ),
+    key(
         "cluster.hold_upgrade",
         "Whether to keep nodes downgradable after an upgrade, without the features that older versions lack; one node holds the whole cluster",
     ),

@@ -10,6 +10,7 @@ mod config;
 mod data_dir;
 mod front;
 mod keys;
+mod last_contact;
 mod logging;
 mod manual;
 mod memory;
@@ -56,7 +57,7 @@ enum Command {
     RecoverLostMajority(recover::Args),
     /// Administers a cluster: users, queues, policies, definitions and more
     Ctl(Box<ctl::Args>),
-    /// Checks a backup, or restores one of its queues into a running cluster; `quorate ctl backup create` takes one
+    /// Checks a backup, restores one of its queues, or salvages a store; `quorate ctl backup create` takes one
     #[command(subcommand)]
     Backup(backup::Command),
     /// Restores a backup into an empty data directory, as the first node of a new cluster

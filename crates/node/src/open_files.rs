@@ -12,6 +12,9 @@ const OTHERS: u64 = 256;
 const STORE: u64 = 1024;
 /// Connections of probes, of a scraper, and of administrators.
 const HTTP: u64 = 256;
+/// The connections to the peer port get half of [`OTHERS`] and what clients leave, within these bounds.
+const PEERS_MIN: usize = 32;
+const PEERS_MAX: usize = 2048;
 
 /// Who may have how many files open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +25,8 @@ pub(crate) struct OpenFiles {
     pub http: usize,
     /// Connections of AMQP clients.
     pub clients: usize,
+    /// Connections to the peer port.
+    pub peers: usize,
 }
 
 impl OpenFiles {
@@ -45,7 +50,9 @@ impl OpenFiles {
         let (others, store, http) = (OTHERS.min(limit / 8), STORE.min(limit / 4), HTTP.min(limit / 16));
         let size = |count: u64| usize::try_from(count).unwrap_or(usize::MAX);
         let clients = size(limit - others - store - http).min(clients_max);
-        OpenFiles { limit, store: size(store), http: size(http), clients }
+        let unused = size(limit - others - store - http) - clients;
+        let peers = size(others / 2).saturating_add(unused).clamp(PEERS_MIN, PEERS_MAX);
+        OpenFiles { limit, store: size(store), http: size(http), clients, peers }
     }
 }
 
@@ -78,7 +85,8 @@ mod tests {
     #[test]
     fn clients_get_what_the_store_and_the_peers_leave() {
         let usual = OpenFiles::share(524_288, 65_536);
-        assert_eq!(usual, OpenFiles { limit: 524_288, store: 1024, http: 256, clients: 65_536 });
+        assert_eq!(usual, OpenFiles { limit: 524_288, store: 1024, http: 256, clients: 65_536, peers: 2048 });
+        assert_eq!(OpenFiles::share(512, 65_536).peers, 32);
         assert_eq!(OpenFiles::share(1024, 65_536).clients, 1024 - 128 - 256 - 64);
         assert_eq!(OpenFiles::share(1024, 100).clients, 100);
         for limit in [0, 1, 64, 1000, 4096, 20_000, u64::MAX] {

@@ -11,9 +11,10 @@ use types::GroupId;
 use crate::{
     certificates::Certificates,
     config::Config,
+    data_dir,
     keys::Flags,
     predecessor::{self, Held},
-    server,
+    recovery, rejoin, server,
 };
 
 /// In a large cluster the metadata has five voters, so the loss of this many nodes may cost it its majority.
@@ -45,8 +46,10 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     if !path.exists() {
         bail!("{} contains no store", config.node.data_dir.display());
     }
-    damage::refuse_known(&config.node.data_dir)?;
+    data_dir::act_as_owner(&config.node.data_dir)?;
     predecessor::wait(&[Held::Store(config.node.data_dir.clone())], |what| println!("{what}"))?;
+    recovery::examine(&config)?;
+    damage::refuse_known(&config.node.data_dir)?;
     let mut options =
         storage::Options::new(Arc::new(|error: &storage::Error| tracing::error!(%error, "storage failed")));
     options.keys = config.seal_keys()?;
@@ -59,6 +62,8 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     let store = store.with_context(|| format!("cannot open {}{advice}", path.display()))?;
     let store: Arc<dyn LogStore> = store;
     let survivors = other_survivors(&config, &store)?;
+    // The operator has accepted the loss of whatever came later.
+    rejoin::forget_old_copy(&config.node.data_dir)?;
     if !survivors.is_empty() {
         replication::recover_with_survivors(&store, &survivors)?;
         println!(

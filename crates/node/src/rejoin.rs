@@ -1,6 +1,5 @@
-//! A node whose store is of no use to its cluster any more joins as a new member: it notes that in its data directory and
-//! stops, and at its next start its old store is moved aside. That happens when it was removed while it was away and may join
-//! anew, and when it runs on an old copy of its data.
+//! Notes that a node's store is of no use to its cluster any more: the node was removed while it was away, or runs on an old
+//! copy of its data. It stops then, and its next start acts on the note.
 
 use std::{
     env, fs,
@@ -23,37 +22,64 @@ fn note(data_dir: &Path) -> PathBuf {
     data_dir.join(NOTE)
 }
 
-/// Moves the store aside if it was found to be an old copy, or if the node was removed from its cluster and `may_rejoin`. The
-/// next cluster that it finds lets it in as a new member. Returns the reason, if the node joins anew.
+/// Moves the store aside if the node was removed from its cluster and `may_rejoin`. The next cluster that it finds lets it in
+/// as a new member. Returns the reason, if the node joins anew.
 ///
 /// # Errors
 /// When the store cannot be moved.
 pub(crate) fn begin(data_dir: &Path, may_rejoin: bool) -> anyhow::Result<Option<&'static str>> {
-    let removed = may_rejoin.then(|| (note(data_dir), "this node was removed from its cluster"));
-    let reverted = (data_dir.join(REVERTED), "this node's store was an old copy");
-    let mut why_new = None;
-    for (note, reason) in removed.into_iter().chain([reverted]).filter(|(note, _)| note.exists()) {
-        move_aside(data_dir, &note, reason)?;
-        why_new = Some(reason);
+    let reason = "this node was removed from its cluster";
+    if !may_rejoin || !note(data_dir).exists() {
+        return Ok(None);
     }
-    Ok(why_new)
-}
-
-/// Returns whether [`begin`] may replace the store.
-pub(crate) fn is_noted(data_dir: &Path) -> bool {
-    note(data_dir).exists() || data_dir.join(REVERTED).exists()
-}
-
-fn move_aside(data_dir: &Path, note: &Path, reason: &str) -> anyhow::Result<()> {
     if damage::store(data_dir).exists() {
         let kept = damage::set_aside(data_dir, true)?;
         tracing::warn!(kept = %kept.display(), reason, "the old store was moved aside, this node joins as a new node");
     }
-    fs::remove_file(note).with_context(|| format!("cannot remove {}", note.display()))
+    remove(&note(data_dir))?;
+    Ok(Some(reason))
+}
+
+/// Returns whether the store may be replaced at this start.
+pub(crate) fn is_noted(data_dir: &Path) -> bool {
+    note(data_dir).exists() || data_dir.join(REVERTED).exists()
+}
+
+/// Returns whether the store was found to be an old copy. That ends with the store, and with a new `cluster.restored`.
+///
+/// # Errors
+/// When the note cannot be read or removed.
+pub(crate) fn is_old_copy(data_dir: &Path, restored: &str) -> anyhow::Result<bool> {
+    let note = data_dir.join(REVERTED);
+    if !note.exists() {
+        return Ok(false);
+    }
+    let text = fs::read(&note).with_context(|| format!("cannot read {}", note.display()))?;
+    let is_restored = !restored.is_empty() && !text.ends_with(label_line(restored).as_bytes());
+    if is_restored || !damage::store(data_dir).exists() {
+        return forget_old_copy(data_dir).map(|()| false);
+    }
+    Ok(true)
+}
+
+/// Removes the note that the store is an old copy.
+///
+/// # Errors
+/// When the disk fails.
+pub(crate) fn forget_old_copy(data_dir: &Path) -> anyhow::Result<()> {
+    remove(&data_dir.join(REVERTED))
+}
+
+fn remove(note: &Path) -> anyhow::Result<()> {
+    damage::remove_note(note).with_context(|| format!("cannot remove {}", note.display()))
+}
+
+fn label_line(restored: &str) -> String {
+    format!("cluster.restored was {restored:?}.\n")
 }
 
 /// Stops the node when it finds that it runs on an old copy of its data, and notes that for [`restart_if_needed`].
-pub(crate) async fn watch(data_dir: PathBuf, replication: Replication, root: Shutdown) {
+pub(crate) async fn watch(data_dir: PathBuf, restored: String, replication: Replication, root: Shutdown) {
     let evidence = tokio::select! {
         evidence = replication.reverted() => evidence,
         () = root.triggered() => return,
@@ -62,11 +88,17 @@ pub(crate) async fn watch(data_dir: PathBuf, replication: Replication, root: Shu
         %evidence,
         witness = replication.name_of(evidence.witness),
         "this node runs on an old copy of its data, such as a restored backup, and may have lost votes and confirmed messages: \
-         it restarts, moves the store aside, and copies the data from the other nodes as a new member"
+         it restarts, and joins as a new member if the other nodes have all its data"
     );
     let note = data_dir.join(REVERTED);
-    match fs::write(&note, format!("This node's store is an old copy: {evidence}.\n")) {
-        Ok(()) => root.request("the store is an old copy"),
+    match damage::write_note(
+        &note,
+        &format!("This node's store is an old copy: {evidence}.\n{}", label_line(&restored)),
+    ) {
+        Ok(()) => {
+            crate::recovery::restart_to_recover();
+            root.request("the store is an old copy");
+        }
         Err(error) => root.fail(format!("cannot write {}: {error}; run `quorate set-aside --anyway`", note.display())),
     }
 }
@@ -76,8 +108,8 @@ pub(crate) async fn watch(data_dir: PathBuf, replication: Replication, root: Shu
 ///
 /// # Errors
 /// When the program cannot be started again.
-pub(crate) fn restart_if_needed(data_dir: &Path) -> anyhow::Result<()> {
-    if !data_dir.join(REVERTED).exists() && !crate::recovery::wants_restart() {
+pub(crate) fn restart_if_needed() -> anyhow::Result<()> {
+    if !crate::recovery::wants_restart() {
         return Ok(());
     }
     let error = match env::current_exe() {
@@ -115,7 +147,7 @@ pub(crate) fn stop(data_dir: &Path) -> anyhow::Result<ExitCode> {
 /// When the note cannot be written.
 pub(crate) fn prepare(data_dir: &Path) -> anyhow::Result<()> {
     let note = note(data_dir);
-    fs::write(&note, "This node was removed from its cluster; it joins as a new one.\n")
+    damage::write_note(&note, "This node was removed from its cluster; it joins as a new one.\n")
         .with_context(|| format!("cannot write {}", note.display()))
 }
 
@@ -139,13 +171,16 @@ mod tests {
     }
 
     #[test]
-    fn an_old_copy_is_moved_aside_whatever_the_setting_and_is_kept() {
+    fn a_store_is_an_old_copy_until_it_is_gone_or_all_volumes_are_restored_under_a_new_label() {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path();
         fs::create_dir(damage::store(data)).unwrap();
+        let is_old_with = |label| is_old_copy(data, label).unwrap();
+        fs::write(data.join(REVERTED), label_line("monday")).unwrap();
+        assert_eq!(begin(data, true).unwrap(), None, "only the other nodes can say that it may go");
+        assert_eq!(["", "monday", "tuesday", ""].map(is_old_with), [true, true, false, false]);
         fs::write(data.join(REVERTED), "").unwrap();
-        assert_eq!(begin(data, false).unwrap(), Some("this node's store was an old copy"));
-        let left: Vec<_> = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path()).collect();
-        assert!(matches!(&left[..], [kept] if kept.is_dir() && *kept != damage::store(data)), "{left:?}");
+        fs::remove_dir(damage::store(data)).unwrap();
+        assert!(!is_old_with("") && !is_noted(data));
     }
 }

@@ -3,7 +3,7 @@
 use std::{
     fs,
     net::SocketAddr,
-    path::{Path, PathBuf},
+    path::Path,
     process::ExitCode,
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
@@ -32,7 +32,7 @@ use crate::{
     config::{self, Config},
     front,
     keys::Flags,
-    logging, memory, metrics,
+    last_contact, logging, memory, metrics,
     open_files::OpenFiles,
     predecessor::{self, Held},
     recovery, rejoin, release, scraping,
@@ -60,13 +60,10 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     // The HTTP runtime is dropped first, because its requests use the others.
     let messages = threads::MessageThreads::start(config.node.threads)?;
     let http = threads::for_http()?;
-    let data_dir = config.node.data_dir.clone();
     let code = messages.clients.block_on(run(config, http.handle(), messages.for_groups()));
     drop(http);
     drop(messages);
-    if code.is_ok() || recovery::wants_restart() {
-        rejoin::restart_if_needed(&data_dir)?;
-    }
+    rejoin::restart_if_needed()?;
     code
 }
 
@@ -99,7 +96,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     let waits_for = |missing: &[String]| report_waiting(&front, why_new, missing);
     front.waits_for("joining the cluster");
     let joined = tokio::select! {
-        joined = join(&config, with_threads(&config, &certificates, group_threads), peer, &store, &waits_for, &root) => joined?,
+        joined = join(&config, for_serving(&config, &certificates, group_threads, files), peer, &store, &waits_for, &root) => joined?,
         () = stop_signal.come(&root) => return Ok(ExitCode::SUCCESS),
     };
     front.waits_for("opening the queues");
@@ -107,6 +104,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     let cluster_id = joined.identity().cluster_id.clone();
     let replication = start_replication(joined, &broker, &root).await?;
 
+    let process = process(&config, &http, &prometheus, peer)?;
     let resources = Arc::new(memory::resources(config.resource_limits()));
     watch(&config, &broker, &store, &replication, &resources, &root)?;
     release::watch(&config.kubernetes, &cluster_id, &replication, &root);
@@ -118,7 +116,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
         replication: replication.clone(),
         resources,
         product: product(&config),
-        process: process(&config, &http, &prometheus, peer)?,
+        process,
         is_serving: Arc::clone(&is_serving),
         refresh_store_metrics: Box::new(move || gauged.publish_metrics()),
         data_format: Box::new(move || formatted.data_format()),
@@ -137,7 +135,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     let clients = Clients { config: &config, certificates: &certificates, broker: &broker, links: &links };
     serving::serve(&clients, &replication, &is_serving, stop_signal.come(&root), &root).await?;
     prepare_rejoin(&config, &replication)?;
-    stop(&store, &replication, &root).await;
+    stop(&config.node.data_dir, &store, &replication, &root).await;
     Ok(exit_code(&root))
 }
 
@@ -250,8 +248,14 @@ fn wait_for_predecessor(config: &Config, front: &Server) -> anyhow::Result<Socke
 }
 
 /// Returns the settings of replication for a node whose groups run on these threads.
-fn with_threads(config: &Config, certificates: &Certificates, threads: GroupThreads) -> replication::Config {
+fn for_serving(
+    config: &Config,
+    certificates: &Certificates,
+    threads: GroupThreads,
+    files: OpenFiles,
+) -> replication::Config {
     let mut settings = replication_config(config, certificates);
+    settings.environment.network = Arc::new(network(config, certificates).accepting(files.peers));
     settings.environment.threads = threads;
     settings
 }
@@ -266,7 +270,11 @@ async fn join(
     root: &Shutdown,
 ) -> Result<Joined, StartError> {
     let store = Arc::clone(store);
-    let hints = Hints::default().founded(&config.cluster.id).zone(config.node.zone.trim()).hold(upgrade::hold(config));
+    let hints = Hints::default()
+        .founded(&config.cluster.id)
+        .zone(config.node.zone.trim())
+        .hold(upgrade::hold(config))
+        .restored(&config.cluster.restored);
     Joined::join_hinted(hints, settings, peer, store, root.clone(), waits_for).await
 }
 
@@ -310,8 +318,11 @@ fn watch(
     });
     let stalls = stall::watch(Arc::clone(store), replication.clone(), root.clone());
     telemetry::task::spawn(background, "disk", stalls);
-    let reverted = rejoin::watch(config.node.data_dir.clone(), replication.clone(), root.clone());
+    let reverted =
+        rejoin::watch(config.node.data_dir.clone(), config.cluster.restored.clone(), replication.clone(), root.clone());
     telemetry::task::spawn(TaskKind::Background, "old copy of the data", reverted);
+    let contact = last_contact::keep(config.node.data_dir.clone(), replication.clone(), root.clone());
+    telemetry::task::spawn(TaskKind::Background, "last contact", contact);
     Ok(())
 }
 
@@ -342,6 +353,7 @@ fn process(
         listeners,
         other_amqp_protocols: config.other_amqp_protocols(),
         has_websocket: config.websocket.enabled,
+        outdated: last_contact::doubt(&config.node.data_dir, replication::clock::now()),
     })
 }
 
@@ -396,7 +408,7 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
             tracing::error!(%error, "storage failed, the node stops: check the disk, then start the node again; no confirmed message is lost");
         }
         root.fail(format!("storage failed: {error}"));
-        end_soon(data_dir.clone());
+        end_soon();
     }));
     options.memory_bytes = store_memory_bytes(config);
     options.open_files = open_files;
@@ -428,11 +440,11 @@ pub(crate) fn store_memory_bytes(config: &Config) -> usize {
 }
 
 /// Exits or restarts the process after [`LAST_RESORT`], even if tasks are still blocked on the failed disk.
-fn end_soon(data_dir: PathBuf) {
+fn end_soon() {
     let end = move || {
         std::thread::sleep(LAST_RESORT);
         tracing::error!("the node did not stop in time, the process exits now");
-        if let Err(error) = rejoin::restart_if_needed(&data_dir) {
+        if let Err(error) = rejoin::restart_if_needed() {
             tracing::error!("{error:#}");
         }
         std::process::exit(1);
@@ -442,14 +454,15 @@ fn end_soon(data_dir: PathBuf) {
     }
 }
 
+fn network(config: &Config, certificates: &Certificates) -> Tcp {
+    let is_optional = config.peer_tls.mode == "optional";
+    certificates.peers.clone().map(|identity| Tcp::secure(PeerTls { identity, is_optional })).unwrap_or_default()
+}
+
 pub(crate) fn replication_config(config: &Config, certificates: &Certificates) -> replication::Config {
     let cluster = &config.cluster;
     let founders = cluster.nodes.iter().map(|node| Founder { name: node.name.clone(), address: node.peer.clone() });
-    let mut environment = Environment::default();
-    if let Some(identity) = certificates.peers.clone() {
-        let is_optional = config.peer_tls.mode == "optional";
-        environment.network = Arc::new(Tcp::secure(PeerTls { identity, is_optional }));
-    }
+    let environment = Environment { network: Arc::new(network(config, certificates)), ..Environment::default() };
     replication::Config {
         cluster_name: cluster.name.clone(),
         name: config.node.name.clone(),
@@ -503,7 +516,7 @@ impl StopSignal {
 }
 
 /// Flushes the queued writes, then stops the remaining tasks.
-async fn stop(store: &Arc<RocksStore>, replication: &Replication, root: &Shutdown) {
+async fn stop(data_dir: &Path, store: &Arc<RocksStore>, replication: &Replication, root: &Shutdown) {
     tokio::select! {
         () = replication.finish_held_requests() => {}
         // After a failure the groups may never answer, and it is the end of the process that starts their elections.
@@ -515,6 +528,7 @@ async fn stop(store: &Arc<RocksStore>, replication: &Replication, root: &Shutdow
     let flushed = async {
         if let Ok(Ok(())) = done.await {
             replication.save_peer_positions().await;
+            last_contact::leave(data_dir, replication).await;
         }
     };
     if tokio::time::timeout(FLUSH, flushed).await.is_err() {

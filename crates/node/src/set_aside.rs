@@ -19,6 +19,7 @@ pub(crate) struct Args {
 
 /// Moves the store aside, so that the node starts as one with an empty disk.
 pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
+    crate::data_dir::act_as_owner(&args.data_dir)?;
     predecessor::wait(&[Held::Store(args.data_dir.clone())], drop)?;
     let kept = damage::set_aside(&args.data_dir, args.anyway)?;
     tracing::warn!(kept = %kept.display(), "the store was moved aside, the node will start with an empty one");

@@ -89,6 +89,8 @@ pub struct Hints {
     pub zone: ShortStr,
     /// The upgrade hold from the node's configuration.
     pub hold: Hold,
+    /// See [`Hints::restored()`].
+    pub restored: String,
 }
 
 /// How the settings of a node hold an upgrade. An operator can finish it all the same.
@@ -116,6 +118,12 @@ impl Hints {
     #[must_use]
     pub fn zone(self, zone: &str) -> Self {
         Hints { zone: ShortStr::truncated(zone), ..self }
+    }
+
+    /// Says that all nodes' volumes were restored from snapshots. Each label takes effect once, and an empty one says nothing.
+    #[must_use]
+    pub fn restored(self, label: &str) -> Self {
+        Hints { restored: label.to_owned(), ..self }
     }
 
     /// Sets how the node holds an upgrade.

@@ -33,6 +33,7 @@ pub mod log_codec;
 pub mod machine;
 pub mod meta;
 pub mod metrics;
+pub mod node_values;
 pub mod peers;
 pub mod queues;
 pub mod raft;

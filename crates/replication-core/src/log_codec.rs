@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::{EntryPayload, impls::EmptyNode};
 use proto::DecodeError;
-use storage::LogRecord;
+use storage::{GroupState, LogRecord};
 use types::Blob;
 
 use crate::raft_types::{Batch, Entry, LeaderId, LogId, Membership, Payload, SnapshotMeta, StoredMembership, Vote};
@@ -64,7 +64,7 @@ pub(crate) fn payload(kind: u8, mut head: Bytes, blob: Bytes) -> Result<Payload,
 }
 
 /// The entry of a stored record.
-pub(crate) fn entry(record: LogRecord) -> Result<Entry, DecodeError> {
+pub fn entry(record: LogRecord) -> Result<Entry, DecodeError> {
     let LogRecord { index, mut head, blob } = record;
     let log_id = take_head(&mut head, index)?;
     Ok(Entry { log_id: log_id.0, payload: payload(log_id.1, head, blob)? })
@@ -73,6 +73,14 @@ pub(crate) fn entry(record: LogRecord) -> Result<Entry, DecodeError> {
 /// The log id of a stored record.
 pub fn record_log_id(record: &LogRecord) -> Result<LogId, DecodeError> {
     take_head(&mut record.head.clone(), record.index).map(|(log_id, _)| log_id)
+}
+
+/// Returns the last log id that is known of the group: that of an entry, a purge or a checkpoint.
+pub fn last_log_id(state: &GroupState) -> Result<Option<LogId>, DecodeError> {
+    let last = state.last.as_ref().map(record_log_id).transpose()?;
+    let purged = state.last_purged.clone().map(log_id_from).transpose()?.flatten();
+    let checkpoint = state.checkpoint.clone().map(snapshot_meta).transpose()?;
+    Ok(last.max(purged).max(checkpoint.and_then(|meta| meta.last_log_id)))
 }
 
 fn take_head(head: &mut Bytes, index: u64) -> Result<(LogId, u8), DecodeError> {

@@ -9,4 +9,5 @@ pub(crate) mod changes;
 pub mod machine;
 pub mod members;
 pub(crate) mod proposals;
+pub mod replay;
 pub mod supervisor;

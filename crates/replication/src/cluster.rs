@@ -11,4 +11,5 @@ pub(crate) mod moves;
 pub(crate) mod rebuild;
 pub(crate) mod recover;
 pub mod restore;
+pub mod salvage;
 pub(crate) mod survey;

@@ -35,7 +35,7 @@ pub use cluster::{
     majority::LostMajority,
     rebuild::{Replaceable, is_replaceable, references_of},
     recover::{RecoverError, Recovered, members_up_in, recover_lost_majority, recover_with_survivors},
-    restore::{self},
+    restore, salvage,
 };
 #[doc(no_inline)]
 pub use injected_bugs as mutation;

@@ -28,7 +28,14 @@ mod start;
 mod upgrade;
 mod zones;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use bytes::Bytes;
 use capabilities::{Capability, DataFormat, Requirement};
@@ -92,6 +99,7 @@ struct Inner {
     disks: Arc<disks::DiskService>,
     /// The format to which this run has raised the data directory.
     marked_format: Mutex<DataFormat>,
+    has_caught_up: AtomicBool,
 }
 
 impl Replication {
@@ -161,10 +169,16 @@ impl Replication {
         self.levels_known().await;
         loop {
             if !self.0.recovery.is_ordered() && !self.0.is_behind() && self.0.host.meta.read().is_bootstrapped() {
+                self.0.has_caught_up.store(true, Ordering::Relaxed);
                 return;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
+    }
+
+    /// Returns whether [`Replication::caught_up`] has completed.
+    pub fn has_caught_up(&self) -> bool {
+        self.0.has_caught_up.load(Ordering::Relaxed)
     }
 
     /// Raises or clears an alarm of this node, and tells all nodes.
@@ -210,6 +224,11 @@ impl Inner {
 impl Metadata for Replication {
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {
         let meta = &self.0.host.meta;
+        let bytes = || proto::metadata::encode_command(&command).len();
+        if can_add_without_bound(&command) && !self.0.host.alarms.allowance.take_for_metadata(bytes) {
+            let reply = metadata::Reply::Refused(metadata::Refusal::LimitReached(metadata::LimitReached::Disk));
+            return Box::pin(async { Ok(AppliedChange { reply, spread: Box::pin(async {}) }) });
+        }
         let first = self.0.switch_due_before(&command).or_else(|| match &command {
             metadata::Command::DeclareQueue(declare) if declare.replicas.is_some() => {
                 self.0.host.members.record_command().map(metadata::Command::Cluster)
@@ -253,6 +272,17 @@ impl Metadata for Replication {
 
     fn without_format_4(&self) -> Option<String> {
         self.member_without(Capability::LostMessages.requirement())
+    }
+}
+
+/// Returns whether clients could fill a disk with commands of this kind.
+fn can_add_without_bound(command: &metadata::Command) -> bool {
+    use metadata::Command::{Attributed, Bind, DeclareExchange, DeclareQueue, PutParameter, PutPolicy, Rebind};
+    match command {
+        Attributed(_, command) => can_add_without_bound(command),
+        Rebind(commands) => commands.iter().any(can_add_without_bound),
+        Bind(_) | DeclareExchange(_) | DeclareQueue(_) | PutParameter(_) | PutPolicy(_) => true,
+        _ => false,
     }
 }
 

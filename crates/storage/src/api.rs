@@ -267,6 +267,12 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
         Ok(Verified::default())
     }
 
+    /// Opens the stores that this node has set aside, for reading. They may be damaged, or of another cluster. May take
+    /// seconds.
+    fn set_aside_stores(&self) -> Vec<Arc<dyn LogStore>> {
+        Vec::new()
+    }
+
     /// Drops cached copies of the store's files, so that the next reads come from the disk.
     fn evict_caches(&self) {}
 
@@ -287,7 +293,7 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// back above a limit of their own, without blocking a thread.
     fn queued_bytes(&self) -> usize;
 
-    /// Whether the free disk space just suffices for what the store has taken in already. Callers that can put off
+    /// Whether the free disk space just suffices for what the store has taken in already, and for freeing space. Callers that can put off
     /// further data do so.
     fn is_full(&self) -> bool {
         false

@@ -1,11 +1,13 @@
 //! What becomes of a store that is damaged: the node does not serve with it. It is rebuilt, or moved aside so that the node
 //! starts with an empty one. Nothing here deletes a store.
 //!
-//! A note in the data directory keeps a node that stopped for damage from starting again with it: what is damaged may be
-//! found only when it is read.
+//! A note in the data directory has a node that stopped for damage [examine](reexamine) its store before it starts again:
+//! what is damaged may be found only when it is read, and a read may have failed for a passing reason.
 
 use std::{
-    fs, io,
+    fs,
+    io::{self, Write},
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::Arc,
     time::UNIX_EPOCH,
@@ -13,25 +15,30 @@ use std::{
 
 pub use crate::rocks::rebuild::References;
 use crate::{
-    Error, Options, RocksStore,
-    rocks::{folder_bytes, rebuild},
+    Error, Options,
+    error::may_pass,
+    rocks::{Ballast, examine::examine, folder_bytes, rebuild, suspect_blobs},
 };
 
 /// The store, in the data directory.
 const STORE: &str = "store";
 /// The note, beside it.
 const NOTE: &str = "DAMAGED";
+/// The last note that an examination has not confirmed.
+const CLEARED: &str = "damage.cleared";
 /// Ends the note if the damage is that of a file, and may be confined to message bodies.
 const MAY_BE_REBUILT: &str = "\nThe store may be rebuilt.\n";
 /// The copy of the store while it is made, and when it is complete.
 const REBUILDING: &str = "store.rebuilding";
 const REBUILT: &str = "store.rebuilt";
+/// Lies in the complete copy if the old store is to keep only the files that the copy lacks.
+const PRUNE: &str = "PRUNE";
 /// The beginning of the name of a store that was moved aside.
 const SET_ASIDE: &str = "store.damaged-";
 
 /// The store in a data directory was found damaged before, and has not been moved aside since.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("{what}; {}", advice(.data_dir))]
+#[error("{what}; {}", advice(.what, .data_dir))]
 pub struct KnownDamage {
     what: String,
     data_dir: PathBuf,
@@ -50,6 +57,17 @@ impl KnownDamage {
     }
 }
 
+/// What an examination has found in a store that was noted as damaged.
+#[derive(Clone, Debug)]
+pub enum Finding {
+    /// It can be used, and the note is removed. Message bodies may still be unreadable.
+    Sound,
+    /// It has tables that [`rebuild()`] can do without.
+    DamagedTables(Error),
+    /// It cannot be used as it is.
+    Unusable(Error),
+}
+
 /// The reason why a store was not moved aside.
 #[derive(Debug, thiserror::Error)]
 pub enum SetAsideError {
@@ -61,7 +79,7 @@ pub enum SetAsideError {
     InUse(Error),
     /// The store in this data directory shows no damage.
     #[error(
-        "the store in {} opens without errors and is not marked as damaged; use --anyway to move it aside regardless",
+        "the store in {} opens without errors and shows no damage now; use --anyway to move it aside regardless",
         .0.display()
     )]
     Undamaged(PathBuf),
@@ -97,10 +115,72 @@ pub fn refuse_known(data_dir: &Path) -> Result<(), KnownDamage> {
 pub fn note(data_dir: &Path, error: &Error) {
     let what = error.with_cause();
     let end = if matches!(error, Error::Unreadable { .. }) { MAY_BE_REBUILT } else { "\n" };
-    if let Err(failed) = fs::write(data_dir.join(NOTE), format!("{what}{end}")) {
+    if let Err(failed) = write_note(&data_dir.join(NOTE), &format!("{what}{end}")) {
         tracing::error!(error = %failed, "cannot write the file DAMAGED");
     }
     tracing::error!(what, "the store is damaged, the node cannot run with it");
+}
+
+/// Writes a small file in a data directory durably.
+///
+/// # Errors
+/// When the disk fails.
+pub fn write_note(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = fs::File::create(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    sync_parent(path)
+}
+
+/// Removes such a file durably, if it exists.
+///
+/// # Errors
+/// When the disk fails.
+pub fn remove_note(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.and_then(|()| sync_parent(path)),
+    }
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    fs::File::open(parent.unwrap_or_else(|| Path::new(".")))?.sync_all()
+}
+
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_parent(to)
+}
+
+/// Judges a store that was found damaged by what it is now.
+///
+/// # Errors
+/// When it cannot be examined, as without its key, or the note cannot be removed.
+pub fn reexamine(known: &KnownDamage, options: &Options) -> Result<Finding, Error> {
+    let KnownDamage { what, data_dir, .. } = known;
+    let (store, cleared) = (store(data_dir), data_dir.join(CLEARED));
+    match examine(&store, options, Some(what)).map(|examined| examined.error) {
+        Ok(None) => {}
+        Ok(Some(error)) => return Ok(Finding::DamagedTables(error)),
+        Err(error) if error.is_damage() => return Ok(Finding::Unusable(error)),
+        Err(error) => return Err(error),
+    }
+    let failed = |error: io::Error| Error::disk("removing the file DAMAGED", error);
+    // The note may be written, and the store opened, only with this space.
+    Ballast::remove(&store).map_err(failed)?;
+    if what.to_lowercase().contains("blob") {
+        suspect_blobs(&store).map_err(failed)?;
+    } else if !may_pass(what) {
+        // Records may be readable and yet contradict each other, which only their use shows.
+        if fs::read_to_string(&cleared).is_ok_and(|earlier| earlier == *what) {
+            remove_note(&cleared).map_err(failed)?;
+            return Ok(Finding::Unusable(Error::StoreDamaged { path: store, what: format!("twice, {what}") }));
+        }
+        write_note(&cleared, what).map_err(failed)?;
+    }
+    remove_note(&data_dir.join(NOTE)).map_err(failed)?;
+    Ok(Finding::Sound)
 }
 
 /// Returns the size of the store in a data directory, and the free space beside it. Unit: bytes.
@@ -114,25 +194,54 @@ pub fn size_and_free(data_dir: &Path) -> io::Result<(u64, u64)> {
 
 /// Returns the number of stores in a data directory that were moved aside.
 pub fn stores_set_aside(data_dir: &Path) -> usize {
-    let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
-    entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(SET_ASIDE)).count()
+    set_aside_paths(data_dir).len()
 }
 
-/// Replaces a store with a copy that leaves out the message bodies that cannot be read, and moves the old one aside.
-/// Returns the number of log entries whose bodies are left out. Reading one of those gives [`Error::Body`].
+/// Returns the folders of those stores, the newest first.
+pub(crate) fn set_aside_paths(data_dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
+    let stores = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(SET_ASIDE));
+    let mut paths: Vec<PathBuf> = stores.map(|entry| entry.path()).collect();
+    paths.sort_by(|one, other| other.cmp(one));
+    paths
+}
+
+/// Replaces a store with one that lacks its damaged tables and has all that can be read of them, and moves the old one
+/// aside. Returns the number of log entries whose bodies are left out. Reading one of those gives [`Error::Body`].
 ///
 /// # Errors
-/// When anything else is damaged, or the copy cannot be written. The store is unchanged then.
+/// When anything else is damaged, or the new store cannot be written. The store is unchanged then.
 pub fn rebuild(data_dir: &Path, options: &Options, references: References<'_>) -> Result<u64, Error> {
     let failed = |error: io::Error| Error::disk("replacing the store with its copy", error);
-    let copy = data_dir.join(REBUILDING);
-    let discard = || if copy.exists() { fs::remove_dir_all(&copy).map_err(failed) } else { Ok(()) };
-    discard()?;
-    let left_out =
-        rebuild::copy(&store(data_dir), &copy, options, references).or_else(|error| discard().and(Err(error)))?;
-    fs::rename(&copy, data_dir.join(REBUILT)).map_err(failed)?;
+    let (store, new) = (store(data_dir), data_dir.join(REBUILDING));
+    let known = refuse_known(data_dir).err().filter(|known| known.what.contains(".sst"));
+    let old = examine(&store, options, known.as_ref().map(KnownDamage::what))?;
+    Ballast::remove(&store).map_err(failed)?;
+    let rebuilt = rebuild::rebuild(old, &new, options, references);
+    let left_out = rebuilt.or_else(|error| discard(&new).map_err(failed).and(Err(error)))?;
+    suspect_blobs(&new).map_err(failed)?;
+    let (size, free) = size_and_free(data_dir).map_err(failed)?;
+    if free < size && !left_out.may_return {
+        write_note(&new.join(PRUNE), "").map_err(failed)?;
+    }
+    rename(&new, &data_dir.join(REBUILT)).map_err(failed)?;
     finish_replacement(data_dir).map_err(failed)?;
-    Ok(left_out)
+    Ok(left_out.entries)
+}
+
+fn discard(folder: &Path) -> io::Result<()> {
+    if folder.exists() { fs::remove_dir_all(folder) } else { Ok(()) }
+}
+
+/// Removes the files from an old store that it shares with the new one. It would keep their space from being freed.
+fn prune(old: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(old)? {
+        let entry = entry?;
+        if entry.metadata()?.nlink() > 1 {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 /// Completes a [`rebuild()`] or [`set_aside`] that a crash has interrupted. Changes nothing otherwise.
@@ -141,26 +250,30 @@ pub fn rebuild(data_dir: &Path, options: &Options, references: References<'_>) -
 /// When a folder cannot be renamed, or the note cannot be removed.
 pub fn finish_replacement(data_dir: &Path) -> io::Result<()> {
     let (store, rebuilt, note) = (store(data_dir), data_dir.join(REBUILT), data_dir.join(NOTE));
-    let sync = || fs::File::open(data_dir)?.sync_all();
+    discard(&data_dir.join(REBUILDING))?;
     if rebuilt.exists() && store.exists() {
-        sync()?;
-        fs::rename(&store, free_name(data_dir, &store)?)?;
+        if rebuilt.join(PRUNE).exists() {
+            prune(&store)?;
+        }
+        rename(&store, &free_name(data_dir, &store)?)?;
     }
-    if note.exists() && !store.exists() {
-        fs::remove_file(note)?;
+    if !store.exists() {
+        remove_note(&note)?;
     }
     if rebuilt.exists() {
-        fs::rename(rebuilt, store)?;
-        sync()?;
+        remove_note(&rebuilt.join(PRUNE))?;
+        rename(&rebuilt, &store)?;
     }
     Ok(())
 }
 
 /// What an operator does about it.
-fn advice(data_dir: &Path) -> String {
+fn advice(what: &str, data_dir: &Path) -> String {
+    let first = if may_pass(what) { "start the node again when its storage works. If the error stays, " } else { "" };
     let data_dir = data_dir.display();
     format!(
-        "make sure that the other nodes are healthy, then run `quorate set-aside --data-dir {data_dir}` and start the node again"
+        "{first}make sure that the other nodes are healthy, then run `quorate set-aside --data-dir {data_dir}` and start the node \
+         again; `quorate backup salvage` saves the messages that only this node has"
     )
 }
 
@@ -189,18 +302,18 @@ pub fn set_aside(data_dir: &Path, anyway: bool) -> Result<PathBuf, SetAsideError
     }
     let mut options = Options::new(Arc::new(|_| {}));
     options.memory_bytes = Options::MEMORY_BYTES_MIN;
-    match RocksStore::open(&from, options) {
+    let known = refuse_known(data_dir).err();
+    let what = known.as_ref().map_or("", KnownDamage::what);
+    match examine(&from, &options, Some(what)).map(|examined| examined.error) {
         Err(error @ Error::Locked { .. }) => return Err(SetAsideError::InUse(error)),
-        Ok(_) | Err(Error::KeyMissing | Error::Format { .. }) if !anyway && !note.exists() => {
+        Ok(None) | Err(Error::KeyMissing | Error::Format { .. }) if !anyway && (known.is_none() || may_pass(what)) => {
             return Err(SetAsideError::Undamaged(data_dir.to_owned()));
         }
         Err(_) | Ok(_) => {}
     }
-    let to = free_name(data_dir, &from).and_then(|to| fs::rename(&from, &to).map(|()| to));
-    let to = to.map_err(|error| SetAsideError::Move(from, error))?;
-    if note.exists() {
-        fs::remove_file(&note).map_err(|error| SetAsideError::RemoveNote(note, error))?;
-    }
+    let to = Ballast::remove(&from).and_then(|()| free_name(data_dir, &from));
+    let to = to.and_then(|to| rename(&from, &to).map(|()| to)).map_err(|error| SetAsideError::Move(from, error))?;
+    remove_note(&note).map_err(|error| SetAsideError::RemoveNote(note, error))?;
     Ok(to)
 }
 
@@ -222,6 +335,7 @@ mod tests {
     use types::GroupId;
 
     use super::*;
+    use crate::RocksStore;
 
     fn options() -> Options {
         let mut options = Options::new(Arc::new(|_| {}));

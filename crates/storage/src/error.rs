@@ -101,6 +101,11 @@ pub enum Error {
 #[error("{0}")]
 pub struct DiskError(pub String);
 
+/// Does as [`Error::may_pass`] with an error's text. RocksDB begins that of a failed system call with "IO error".
+pub fn may_pass(text: &str) -> bool {
+    (text.contains("IO error") || text.contains("(os error")) && !text.contains("No such file")
+}
+
 impl Error {
     pub(crate) fn disk(operation: &'static str, cause: impl ToString) -> Self {
         Error::Disk { operation, source: Arc::new(DiskError(cause.to_string())) }
@@ -134,6 +139,12 @@ impl Error {
             | Error::OutOfOrder { .. }
             | Error::Damaged { .. } => false,
         }
+    }
+
+    /// Whether the system has failed a read, which says less about the data than a wrong checksum or a missing file
+    /// does: network storage returns such errors during an outage.
+    pub fn may_pass(&self) -> bool {
+        may_pass(&self.with_cause())
     }
 
     /// Whether the store holds something else than was written to it: then it must not be used any more.

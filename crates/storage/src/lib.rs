@@ -44,7 +44,7 @@ mod writer;
 
 pub use api::{BlobView, Checkpoint, Completion, GroupState, InstalledSnapshot, LogRecord, LogStore, Verified};
 pub use change::Change;
-pub use error::{DiskError, Error};
+pub use error::{DiskError, Error, may_pass};
 #[cfg(feature = "rocks")]
 pub use options::{Fault, OnFatal, Options};
 #[cfg(feature = "rocks")]

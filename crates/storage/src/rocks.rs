@@ -2,21 +2,27 @@
 //!
 //! Calls that change something queue an operation for the [writer](crate::writer); reads go straight to RocksDB.
 
+mod ballast;
+mod blank;
 mod chain;
 mod classify;
 mod collector;
 mod compactor;
 mod disk;
+pub(crate) mod examine;
 mod flush_size;
 mod log_file;
+mod manifest;
 mod mark;
 mod open;
+mod read_only;
 mod reads;
 pub(crate) mod rebuild;
 mod seal;
 mod space;
 mod statistics;
 mod store;
+mod suspicion;
 mod tuning;
 mod verify;
 mod view;
@@ -25,7 +31,7 @@ use std::{
     fmt,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     thread::{self, JoinHandle},
 };
 
@@ -33,14 +39,16 @@ use capabilities::{Capability, DataFormat};
 use parking_lot::Mutex;
 use rocksdb::Cache;
 
-use self::{compactor::Compactor, seal::Seal, space::Pace};
 pub(crate) use self::{
+    ballast::Ballast,
     compactor::folder_bytes,
     disk::{Disk, Families},
     flush_size::FlushSize,
     log_file::LogFile,
     open::check_key,
+    suspicion::suspect_blobs,
 };
+use self::{compactor::Compactor, seal::Seal, space::Pace};
 pub use self::{space::Space, statistics::StorageStatistics};
 use crate::{
     Error, Options,
@@ -57,6 +65,8 @@ pub struct RocksStore {
     watch: Arc<Watch>,
     path: PathBuf,
     pace: Pace,
+    /// Cleared when the file system has refused to allocate a ballast.
+    can_have_ballast: AtomicBool,
     seal: Option<Seal>,
     /// The folder's format, which never falls.
     format: Mutex<DataFormat>,
@@ -65,7 +75,7 @@ pub struct RocksStore {
     cache_bytes_max: usize,
     /// The limit that the cache has now. Unit: bytes.
     cache_capacity: Mutex<usize>,
-    /// The way to the writer. Present until the store is dropped.
+    /// The way to the writer. Present until the store is dropped, unless it is only read.
     operations: Option<Sender<Queued>>,
     /// Ends the compactor when it is dropped.
     compacting: Option<Sender<()>>,
@@ -78,31 +88,19 @@ impl RocksStore {
     /// # Errors
     /// When another process holds the folder, when it was written by another version or sealed with another key, or when the disk fails.
     pub fn open(path: impl AsRef<Path>, options: Options) -> Result<Arc<Self>, Error> {
-        let path = path.as_ref().to_path_buf();
         let cache = Cache::new_lru_cache(options.cache_bytes);
-        let (disk, flush_size, format) = open::open(&path, &options, &cache)?;
+        let (disk, flush_size, format) = open::open(path.as_ref(), &options, &cache)?;
         let seal = Seal::update(&disk, &options.keys)?;
         let format = if seal.is_some() { format.at_least(Capability::SealedStore.format()) } else { format };
-        let disk = Arc::new(disk);
-        let watch = Arc::new(Watch::new(options.on_fatal));
+        let mut store = Self::without_threads(disk, seal, cache, &options);
+        *store.format.get_mut() = format;
+        let (disk, watch) = (Arc::clone(&store.disk), Arc::clone(&store.watch));
         // No call may wait for the disk: it may come from a thread that everything else runs on. What is large is held back by who
         // queues it, as `LogStore::queued_bytes` says; what is small follows from it.
         let (operations, to_write) = unbounded();
         let (to_syncer, written) = bounded(syncer::BATCHES_MAX);
-        let mut store = RocksStore {
-            disk: Arc::clone(&disk),
-            watch: Arc::clone(&watch),
-            path,
-            pace: Pace::new(),
-            seal,
-            format: Mutex::new(format),
-            cache,
-            cache_bytes_max: options.cache_bytes,
-            cache_capacity: Mutex::new(options.cache_bytes),
-            operations: Some(operations),
-            compacting: None,
-            threads: Vec::with_capacity(3),
-        };
+        store.operations = Some(operations);
+        open::OPEN_HERE.lock().insert(store.path.clone());
         let (compacting, end) = bounded(1);
         let compactor = Compactor::new(Arc::clone(&disk), Arc::clone(&watch), end, options.quiet_after);
         store.start("storage-compact", move || compactor.run())?;
@@ -112,6 +110,24 @@ impl RocksStore {
         store.start("storage-writer", move || writer.run())?;
         store.start("storage-syncer", move || syncer.run(&written))?;
         Ok(Arc::new(store))
+    }
+
+    fn without_threads(disk: Disk, seal: Option<Seal>, cache: Cache, options: &Options) -> Self {
+        RocksStore {
+            path: disk.db.path().to_path_buf(),
+            disk: Arc::new(disk),
+            watch: Arc::new(Watch::new(Arc::clone(&options.on_fatal))),
+            pace: Pace::new(),
+            can_have_ballast: AtomicBool::new(true),
+            seal,
+            format: Mutex::default(),
+            cache,
+            cache_bytes_max: options.cache_bytes,
+            cache_capacity: Mutex::new(options.cache_bytes),
+            operations: None,
+            compacting: None,
+            threads: Vec::new(),
+        }
     }
 
     /// Raises the folder's format to 2: its messages may have stamps, and versions that cannot read these do not open
@@ -155,17 +171,19 @@ impl RocksStore {
     /// others what it has not, or forget what it has said.
     fn checked<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
         result.inspect_err(|error| {
-            if error.is_damage() {
+            if error.is_damage() && self.operations.is_some() {
                 self.watch.fail(error.clone());
             }
         })
     }
 
     fn queue(&self, op: Op) {
+        let Some(operations) = &self.operations else {
+            return op.into_done().into_iter().for_each(|done| done.refuse(Error::Closed));
+        };
         let bytes = op.queued_bytes();
         let waits = op.waits();
         self.watch.queue(bytes, waits);
-        let operations = self.operations.as_ref().expect("the sender is there until the store is dropped");
         let queued = Queued { op, bytes };
         // Committed log ids and what has died go with the next append: at low rates they would double the batches.
         let refused = if waits { operations.send(queued) } else { operations.send_quietly(queued) };
@@ -182,6 +200,10 @@ impl RocksStore {
 
 impl Drop for RocksStore {
     fn drop(&mut self) {
+        self.watch.close();
+        if self.operations.is_some() {
+            open::OPEN_HERE.lock().remove(&self.path);
+        }
         drop(self.operations.take());
         drop(self.compacting.take());
         // A completion may hold the last handle. The threads then end by themselves, as each waits for the other's channel

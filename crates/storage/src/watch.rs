@@ -31,6 +31,10 @@ pub(crate) struct Watch {
     short_of_space: AtomicBool,
     /// Whether the free disk space just suffices for what was taken in already.
     full: AtomicBool,
+    /// Whether so little disk space is free that each write checks it.
+    tight: AtomicBool,
+    /// Set when the store is dropped.
+    closing: AtomicBool,
     epoch: Instant,
 }
 
@@ -48,6 +52,8 @@ impl Watch {
             part_unsynced: AtomicBool::new(false),
             short_of_space: AtomicBool::new(false),
             full: AtomicBool::new(false),
+            tight: AtomicBool::new(true),
+            closing: AtomicBool::new(false),
             epoch: Instant::now(),
         }
     }
@@ -139,6 +145,22 @@ impl Watch {
 
     pub(crate) fn is_full(&self) -> bool {
         self.full.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_tight(&self, is_tight: bool) {
+        self.tight.store(is_tight, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_tight(&self) -> bool {
+        self.tight.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn close(&self) {
+        self.closing.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_closing(&self) -> bool {
+        self.closing.load(Ordering::Relaxed)
     }
 
     fn now_ms(&self) -> u64 {

@@ -146,7 +146,7 @@ impl Writer {
         if part {
             self.watch.set_part_unsynced(true);
         }
-        if let Err(error) = self.disk.write(batch) {
+        if let Err(error) = self.disk.await_room(batch_bytes, &self.watch).and_then(|()| self.disk.write(batch)) {
             self.watch.fail(error);
             completions.extend(self.lane.abandon());
             return Written { completions, sync: false, part: false };

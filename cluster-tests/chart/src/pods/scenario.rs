@@ -40,6 +40,7 @@ pub(super) const ALL: &[Scenario] = &[
     quick("lost-volume", "the volume of pod 0 is deleted: no second cluster", members::lost_volume),
     quick("backup", "a release starts from a backup, and its CronJob takes another", backup::restore_and_back_up),
     slow("encrypted-backup", "a release restores and takes encrypted backups", backup::with_encryption),
+    slow("volume-snapshots", "all volumes are restored from snapshots of different moments", backup::from_snapshots),
     slow("restart-all", "all pods are killed at once", faults::restart_all),
     slow("pause", "the leader is stopped for a while", faults::pause),
     slow("partition", "the leader is cut off from the others", faults::partition),

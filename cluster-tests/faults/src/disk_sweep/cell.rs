@@ -9,7 +9,7 @@ use super::{Family, Harm, Kind};
 
 /// One experiment of the sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cell(pub(super) Case);
+pub struct Cell(pub(super) Case, pub(super) Disks);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Case {
@@ -21,6 +21,39 @@ pub(super) enum Case {
     Bodies { kind: Kind, victims: usize, finder: Finder },
     /// One of three nodes is damaged while another is down.
     PeerDown(Kind, Harm),
+    /// Reads fail for a while, and no byte is harmed.
+    Outage(Outage),
+    /// One of three nodes is killed again and again while it recovers.
+    Killed(Recovery),
+    /// One of three nodes needs a new store, which does not fit.
+    NoRoom(Recovery),
+}
+
+/// How full the nodes' disks are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Disks {
+    Roomy,
+    /// They are 80 % full, and a second store does not fit.
+    Tight,
+}
+
+/// A time in which a kind of file cannot be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Outage {
+    pub(super) kind: Kind,
+    /// It hits this many of three nodes.
+    pub(super) victims: usize,
+    pub(super) state: State,
+    /// Set if it lasts until the nodes have begun to recover.
+    pub(super) is_long: bool,
+}
+
+/// What a node does about its store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Recovery {
+    Rebuild,
+    Replacement,
+    OldCopy,
 }
 
 /// The damage to one node.
@@ -70,13 +103,26 @@ const SAMPLE: [Case; 3] = [
 /// Returns all cells, the slowest first.
 pub fn cells() -> Vec<Cell> {
     let mut cases = vec![
+        Case::Killed(Recovery::Rebuild),
+        Case::Killed(Recovery::Replacement),
+        Case::Killed(Recovery::OldCopy),
         Case::PeerDown(Kind::Wal, Harm::Flip),
         Case::PeerDown(Kind::Manifest, Harm::Zero),
         Case::PeerDown(Kind::Table(Family::Checkpoints), Harm::Delete),
     ];
+    let mut tight =
+        vec![Case::Killed(Recovery::Rebuild), Case::NoRoom(Recovery::Replacement), Case::NoRoom(Recovery::OldCopy)];
+    for kind in Kind::ALL.into_iter().filter(|kind| kind.is_data()) {
+        let outage = |victims, state, is_long| Case::Outage(Outage { kind, victims, state, is_long });
+        for state in [State::Running, State::Stopped] {
+            cases.extend([outage(1, state, true), outage(3, state, true), outage(3, state, false)]);
+        }
+        tight.push(outage(3, if kind.is_scrubbed() { State::Running } else { State::Stopped }, true));
+    }
     for finder in [Finder::Compaction, Finder::Start, Finder::Consumer] {
         for kind in [Kind::Blob, Kind::Table(Family::Bodies)] {
             cases.extend([2, 3].map(|victims| Case::Bodies { kind, victims, finder }));
+            tight.push(Case::Bodies { kind, victims: 3, finder });
         }
     }
     for kind in Kind::ALL {
@@ -88,13 +134,14 @@ pub fn cells() -> Vec<Cell> {
             }
         }
     }
-    cases.into_iter().map(Cell).collect()
+    let tight = tight.into_iter().map(|case| Cell(case, Disks::Tight));
+    cases.into_iter().map(|case| Cell(case, Disks::Roomy)).chain(tight).collect()
 }
 
 impl Cell {
     /// Returns whether the cell is among those that every change must pass.
     pub fn is_quick(self) -> bool {
-        SAMPLE.contains(&self.0)
+        SAMPLE.contains(&self.0) && self.1 == Disks::Roomy
     }
 
     pub(super) fn nodes(self) -> usize {
@@ -109,8 +156,14 @@ impl fmt::Display for Cell {
             Case::Single(Damage { kind, harm, state }) => format!("{kind}-{harm}-single-{state:?}"),
             Case::Bodies { kind, victims, finder } => format!("several-{kind}-{victims}-{finder:?}"),
             Case::PeerDown(kind, harm) => format!("down-{kind}-{harm}"),
+            Case::Outage(Outage { kind, victims, state, is_long }) => {
+                format!("outage-{kind}-{victims}-{state:?}-{}", if is_long { "long" } else { "short" })
+            }
+            Case::Killed(recovery) => format!("killed-{recovery:?}"),
+            Case::NoRoom(recovery) => format!("no-room-{recovery:?}"),
         };
-        write!(f, "S18-sweep-{}", name.to_lowercase())
+        let disks = if self.1 == Disks::Tight { "tight-" } else { "" };
+        write!(f, "S18-sweep-{disks}{}", name.to_lowercase())
     }
 }
 

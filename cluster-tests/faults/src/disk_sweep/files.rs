@@ -25,6 +25,8 @@ pub(crate) enum Kind {
     Blob,
     Table(Family),
     Token,
+    /// A file that has no content to damage.
+    Empty,
 }
 
 /// A column family of the store.
@@ -104,6 +106,9 @@ impl Files {
         for folder in [data_dir, &data_dir.join(STORE)] {
             for entry in fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))? {
                 let path = entry?.path();
+                if path.ends_with("BALLAST") {
+                    continue;
+                }
                 let content = match fs::read(&path) {
                     Ok(content) => content,
                     // A running node deletes obsolete files.
@@ -151,7 +156,11 @@ impl Files {
 impl File<'_> {
     pub(super) fn kind(self) -> Option<Kind> {
         let Some(name) = self.path.strip_prefix("store/") else {
-            return (self.path == "admin.token").then_some(Kind::Token);
+            return match self.path {
+                "admin.token" => Some(Kind::Token),
+                "last-contact" => Some(Kind::Empty),
+                _ => None,
+            };
         };
         let pattern: String = name.chars().filter(|letter| !letter.is_ascii_digit()).collect();
         match &*pattern {
@@ -163,6 +172,7 @@ impl File<'_> {
             "LOCK" => Some(Kind::Lock),
             "LOG" | "LOG.old." => Some(Kind::Log),
             "SYNCED" => Some(Kind::Synced),
+            "SUSPECT" => Some(Kind::Empty),
             ".blob" => Some(Kind::Blob),
             ".sst" => self.table_kind(),
             _ => None,

@@ -5,17 +5,21 @@
 
 use anyhow::{Context, Result, ensure};
 use rand::rngs::StdRng;
+use types::FieldTable;
 
 use super::{
+    cell::Disks,
     files::{Family, Files, Kind},
     harm::Harm,
     messages::Stock,
     wait::{eventually, require},
 };
 use crate::{
-    api::{Replica, disks::Disks},
+    amqp::Client,
+    api::{self, Replica},
     check::replicas,
     host::Need,
+    numbered::PADDING,
     scenario::{SMALL, upgrades::DATA_FORMAT},
     stage::Setting,
     world::{Listeners, Shape, Variables, World},
@@ -36,6 +40,17 @@ const FILLING: Variables = &[
 ];
 /// The settings afterwards: no new checkpoint makes the tables with checkpoints and log entries obsolete.
 const FILLED: Variables = &[NO_METRICS_PORT, TWO_GROUPS, QUICK_REPLACEMENT];
+/// The same on tight disks, whose free space would otherwise raise the alarm.
+const FILLED_TIGHT: Variables = &[
+    NO_METRICS_PORT,
+    TWO_GROUPS,
+    QUICK_REPLACEMENT,
+    ("QUORATE_STORAGE_SCRUB_MB_PER_SECOND", "500"),
+    ("QUORATE_STORAGE_DISK_FREE_LIMIT_MB", "5"),
+];
+/// The size of a tight disk, and of the backlog that lies on it. Unit: MiB.
+const TIGHT_MIB: u64 = 600;
+const BACKLOG_MIB: u64 = 130;
 /// The distance between the ports of two rigs.
 const PORT_STEP: u16 = 10;
 /// The portions of messages in each of the two generations of files. The small ones fill several blocks of a table.
@@ -56,7 +71,7 @@ pub(super) struct Rig {
 
 impl Rig {
     /// Founds a cluster and fills it. Each restart writes the WAL to tables and blob files.
-    pub(super) fn build(number: u16, nodes: usize, setting: &Setting) -> Result<Self> {
+    pub(super) fn build(number: u16, nodes: usize, disks: Disks, setting: &Setting) -> Result<Self> {
         let shape = Shape {
             nodes,
             members: nodes,
@@ -78,8 +93,11 @@ impl Rig {
         }
         let (stock, histories) = (Stock::declare(world.amqp(1))?, vec![Vec::new(); nodes]);
         let mut rig = Rig { world, stock, notes: Vec::new(), saved_stock: stock, histories, saved_history_length: 0 };
+        if disks == Disks::Tight {
+            rig.add_backlog()?;
+        }
         rig.add_generation(FILLING)?;
-        rig.add_generation(FILLED)?;
+        rig.add_generation(if disks == Disks::Tight { FILLED_TIGHT } else { FILLED })?;
         rig.stock.consume_batch(rig.world.amqp(1))?;
         rig.wait_until_level()?;
         rig.wait_for_compaction()?;
@@ -88,6 +106,24 @@ impl Rig {
         rig.world.all().into_iter().try_for_each(|node| rig.world.save(node).map(drop))?;
         (rig.saved_stock, rig.saved_history_length) = (rig.stock, rig.histories[0].len());
         Ok(rig)
+    }
+
+    /// Gives each node a disk of its own, and a backlog that is larger than a fifth of it.
+    fn add_backlog(&mut self) -> Result<()> {
+        self.world.kill_running()?;
+        self.world.move_to_disks(TIGHT_MIB)?;
+        self.world.restart(&self.world.all())?;
+        let mut client = Client::open(self.world.amqp(1), "backlog")?;
+        client.declare("backlog", FieldTable::default(), false)?;
+        client.confirm_select()?;
+        for _ in 0..BACKLOG_MIB * 4 {
+            client.publish("backlog", true, None, &PADDING[..256 * 1024])?;
+            client.wait_for_confirm()?;
+        }
+        client.close()?;
+        self.wait_until_level()?;
+        self.world.kill_running()?;
+        self.world.restart(&self.world.all())
     }
 
     fn add_generation(&mut self, next_settings: Variables) -> Result<()> {
@@ -118,7 +154,9 @@ impl Rig {
         self.histories.iter_mut().for_each(|history| history.truncate(self.saved_history_length));
         self.world.reset()?;
         self.world.restart(&self.world.all())?;
-        self.scrub_all()
+        self.scrub_all()?;
+        let mut disks = self.world.all().into_iter().filter_map(|node| self.world.disk(node).ok());
+        disks.try_for_each(|disk| disk.fill(TIGHT_MIB / 5))
     }
 
     /// Scrubs all nodes, which must be undamaged. Afterwards no scrub runs that would find new damage first.
@@ -212,7 +250,7 @@ impl Rig {
 }
 
 /// Has a node scrub its disk, in place of the weekly scrub, and returns the state of the disks afterwards.
-pub(super) fn scrub(world: &World, node: usize) -> Result<Disks> {
+pub(super) fn scrub(world: &World, node: usize) -> Result<api::disks::Disks> {
     let api = world.api(node);
     api.start_scrub(node)?;
     // A request that fails ends the wait: the node restarts, or has ended.

@@ -107,7 +107,8 @@ fn remove_ballast(rig: &Rig, damaged: &[(usize, PathBuf)]) -> Result<()> {
     Client::open(rig.world.amqp(1), BALLAST)?.purge(BALLAST)?;
     damaged.iter().try_for_each(|(node, path)| {
         eventually(|| {
-            let has_come = rig.world.has_found_damage(*node) || !path.exists();
+            let has_met_body = rig.world.data_dir(*node).join("store/SUSPECT").exists();
+            let has_come = rig.world.has_found_damage(*node) || has_met_body || !path.exists();
             ensure!(has_come, "node{node} neither replaces {} nor reports its damage", path.display());
             Ok(())
         })

@@ -4,16 +4,37 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::ExitStatus,
+    time::Duration,
 };
 
 use anyhow::{Context, Result};
 
-use super::{Variables, World};
+use super::{Variables, World, disk::Disk, node};
 
 impl World {
     /// Makes all reads of one file by a node fail with EIO, until [`World::reset`].
     pub(crate) fn fail_reads(&mut self, number: usize, path: &Path) -> Result<()> {
         self.nodes[number - 1].shim.as_mut().context("the node runs without the shim")?.fail_reads(path)
+    }
+
+    /// Ends [`World::fail_reads`].
+    pub(crate) fn allow_reads(&mut self, number: usize) -> Result<()> {
+        self.nodes[number - 1].shim.as_mut().context("the node runs without the shim")?.allow_reads()
+    }
+
+    /// Moves the data of all nodes, which must not run, to disks of their own.
+    pub(crate) fn move_to_disks(&mut self, mib: u64) -> Result<()> {
+        for node in &mut self.nodes {
+            let before = node.data_dir();
+            node.disk = Some(Disk::create(&node.folder, mib)?);
+            node::copy(&before, &node.data_dir())?;
+            let config = fs::read_to_string(node.config_file())?;
+            fs::write(
+                node.config_file(),
+                config.replace(&*before.to_string_lossy(), &node.data_dir().to_string_lossy()),
+            )?;
+        }
+        Ok(())
     }
 
     /// Returns whether a node has noted damage from which it has not recovered.
@@ -68,12 +89,13 @@ impl World {
     pub(crate) fn reset(&mut self) -> Result<()> {
         self.kill_running()?;
         for number in self.all() {
-            self.put_back(number)?;
             let node = &mut self.nodes[number - 1];
             fs::write(node.log_file(), "")?;
             if let Some(shim) = &mut node.shim {
                 shim.allow_reads()?;
+                shim.slow_syncs(Duration::ZERO)?;
             }
+            self.put_back(number)?;
         }
         Ok(())
     }

@@ -231,7 +231,8 @@ impl Client {
         if self.throttle.is_over_quota {
             return Verdict::QuotaFull;
         }
-        if self.is_blocked && !is_first && !self.throttle.uses_credit_under_alarm {
+        let is_blocked = self.is_blocked && !self.throttle.uses_credit_under_alarm;
+        if is_blocked && !(is_first && self.services.excuse_first(bytes)) {
             return Verdict::Alarm;
         }
         if !has_room {

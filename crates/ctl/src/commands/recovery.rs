@@ -64,6 +64,9 @@ fn describe(plan: &Value, is_done: bool) -> String {
             "This plan lacks the last {behind} log entries of the metadata, so more queues may be affected.\n"
         );
     }
+    if let Some(why) = plan["outdated"].as_str() {
+        text += &format!("WARNING: {why}. A recovery from it undoes all later changes.\n");
+    }
     if plan["interrupted"] == true {
         text += "An interrupted recovery has shut nodes out for good. Finish it:\n";
     } else {

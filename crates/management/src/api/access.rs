@@ -28,6 +28,7 @@ pub(super) async fn around(State((app, rule)): State<(Arc<App>, Rule)>, mut requ
     let (mut parts, body) = request.into_parts();
     let caller = Caller::authenticate(&parts, &app).await?;
     authorize(&app, rule, &caller, &mut parts).await?;
+    refuse_outdated(&app, rule, &caller)?;
     let share = app.budgets.shares.of(caller.user.as_ref());
     if let Some(ConnectInfo(peer)) = parts.extensions.get::<ConnectInfo<Peer>>() {
         peer.count_against(&share).await?;
@@ -41,6 +42,16 @@ pub(super) async fn around(State((app, rule)): State<(Arc<App>, Rule)>, mut requ
         peer.authenticated();
     }
     Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+/// Keeps users from administering a node that may not know of their deletion. Its token does not depend on the cluster.
+fn refuse_outdated(app: &App, rule: Rule, caller: &Caller) -> Result<(), Failure> {
+    let administers = matches!(rule.access, Access::Administrator | Access::Policymaker);
+    if !administers || caller.user.is_none() || !caller.is_internal() {
+        return Ok(());
+    }
+    let Some(why) = app.view.outdated() else { return Ok(()) };
+    Err(Failure::unavailable(format!("{why}: start the other nodes, or run `quorate ctl` on this one with its token")))
 }
 
 async fn authorize(app: &App, rule: Rule, caller: &Caller, parts: &mut Parts) -> Result<(), Failure> {

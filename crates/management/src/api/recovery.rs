@@ -46,7 +46,8 @@ pub(super) fn routes() -> Routes {
 
 async fn plan(State(app): State<App>) -> Outcome {
     let plan = replication(&app)?.plan_recovery().await?;
-    let shown = view(&app.broker.read_metadata(), &plan);
+    let mut shown = view(&app.broker.read_metadata(), &plan);
+    shown["outdated"] = app.view.outdated().into();
     found(&shown)
 }
 

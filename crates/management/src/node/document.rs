@@ -43,7 +43,7 @@ impl Node {
             mem_limit: process.memory_limit,
             mem_alarm: stands(AlarmKind::Memory),
             disk_free: process.disk_free,
-            disk_free_limit: Some(process.disk_free_limit),
+            disk_free_limit: Some(process.disk_alarm_below),
             disk_free_alarm: stands(AlarmKind::Disk),
             unreachable_nodes: cluster.nodes.iter().filter(|node| !node.live).map(|node| node.name.clone()).collect(),
             product_version: self.product.version.clone(),

@@ -47,6 +47,7 @@ pub(crate) struct Node {
     pub(crate) memory_limit: Option<u64>,
     pub(crate) disk_free: Option<u64>,
     pub(crate) disk_free_limit: u64,
+    pub(crate) disk_alarm_below: u64,
     pub(crate) is_low_on_memory: bool,
     pub(crate) is_low_on_disk: bool,
     /// Whether any node is low on something.
@@ -79,6 +80,7 @@ impl Node {
             memory_limit: process.memory_limit,
             disk_free: process.disk_free,
             disk_free_limit: process.disk_free_limit,
+            disk_alarm_below: process.disk_alarm_below,
             is_low_on_memory: is_low_on("memory"),
             is_low_on_disk: is_low_on("disk"),
             is_blocked: !alarms.is_empty(),

@@ -190,6 +190,7 @@ mod tests {
         });
         (node.memory_used, node.memory_limit, node.disk_free, node.disk_free_limit) =
             (Some(1000), Some(4000), None, 50);
+        node.disk_alarm_below = 80;
         (node.is_low_on_disk, node.is_blocked) = (true, true);
         node.process = Process { open_files: Some(12), mapped_files: Some(300), ..Process::default() };
         node.recorded = Recorded { cache_bytes: Some(40), memtable_bytes: Some(200), ..Recorded::default() };

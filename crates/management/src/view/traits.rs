@@ -42,6 +42,11 @@ pub trait Health {
     /// Returns the groups that can decide nothing, since most of their voters are missing; `None` when there are none.
     fn lost_majority(&self) -> Option<LostMajorityView>;
 
+    /// Returns why this node's users and queues may be outdated, while it has not reached its cluster since it started.
+    fn outdated(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the alarms that are in force in the cluster, in words.
     fn alarms(&self) -> Vec<String>;
 

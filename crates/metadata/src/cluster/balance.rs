@@ -14,8 +14,8 @@ use super::{
 };
 
 impl Cluster {
-    /// Returns the node that can take another replica of the group: one in a zone with as few of the other voters as
-    /// possible, and of those the one with the fewest replicas.
+    /// Returns the node that can take another replica of the group: one with room for it, in a zone with as few of the
+    /// other voters as possible, and of those the one with the fewest replicas.
     pub(super) fn substitute(
         &self,
         group: GroupId,
@@ -32,7 +32,10 @@ impl Cluster {
         };
         let round = u64::from(group.0);
         let distance = |node: NodeId| (node.0 + self.last_node - round % self.last_node.max(1)) % self.last_node.max(1);
-        let order = |node: &NodeId| (observed.zones.neighbours(*node, others), self.replicas(*node), distance(*node));
+        let order = |node: &NodeId| {
+            let lacks_room = observed.lacks_room.contains(&(*node, group));
+            (lacks_room, observed.zones.neighbours(*node, others), self.replicas(*node), distance(*node))
+        };
         self.staying().filter(can).map(|member| member.node).min_by_key(order)
     }
 

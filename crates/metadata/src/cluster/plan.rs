@@ -30,6 +30,10 @@ pub struct Observed {
     pub stalled: BTreeSet<GroupId>,
     /// Nodes that did not finish copying a group in time; they get no replicas for some time.
     pub avoided: BTreeSet<NodeId>,
+    /// Nodes, each with a group of which a new replica would raise its disk alarm.
+    pub lacks_room: BTreeSet<(NodeId, GroupId)>,
+    /// Nodes that have no room to go on copying.
+    pub full: BTreeSet<NodeId>,
     /// The number of groups of the usual size that the cluster is to have for each node; zero: none are added.
     pub groups_per_node: usize,
 }
@@ -267,7 +271,8 @@ impl Cluster {
         observed.lost.contains(&node) && !observed.live.contains(&node) && self.successor(node).is_none()
     }
 
-    /// Returns the step that moves the group to these voters, if it has a live majority now and will have one then.
+    /// Returns the step that moves the group to these voters, if it has a live majority now and will have one then, and the
+    /// new replicas fit.
     pub(super) fn moving(
         &self,
         group: GroupId,
@@ -285,6 +290,14 @@ impl Cluster {
         if !has_majority(&wanted, observed) {
             let names = self.names(&wanted);
             return Plan::Wait(format!("{} would have no majority of its voters: {names}", named(group)));
+        }
+        if let Some(node) = wanted.difference(&now.holders).find(|node| observed.lacks_room.contains(&(**node, group)))
+        {
+            let name = self.names(&BTreeSet::from([*node]));
+            let group = named(group);
+            return Plan::Wait(format!(
+                "node {name} has no room for a replica of {group}: consume messages, or enlarge its disk"
+            ));
         }
         if wanted == now.wanted { self.moves(group, now) } else { place(group, now, wanted) }
     }

@@ -307,6 +307,23 @@ fn replicas_of_a_node_that_is_lost_for_long_go_elsewhere_if_there_is_a_place() {
 }
 
 #[test]
+fn healing_waits_for_a_node_that_has_room_for_the_group() {
+    let mut world = World::of(5);
+    let group = (1..=SHARDS).map(GroupId).find(|group| world.voters(*group) == nodes(&[1, 2, 3])).unwrap();
+    world.gone(3);
+    world.observed.lost.insert(NodeId(3));
+    world.observed.lacks_room.extend([(NodeId(4), group), (NodeId(5), group)]);
+    while world.step() {}
+    assert_eq!(world.voters(group), nodes(&[1, 2, 3]));
+    assert!(
+        matches!(world.cluster.plan(&world.observed), Plan::Wait(why) if why.contains("has no room for a replica"))
+    );
+    world.observed.lacks_room.remove(&(NodeId(5), group));
+    world.settle();
+    assert_eq!(world.voters(group), nodes(&[1, 2, 5]));
+}
+
+#[test]
 fn a_move_to_a_node_that_is_gone_is_given_up() {
     let mut world = World::of(3);
     world.admit("n4", "disk 4", None).unwrap();

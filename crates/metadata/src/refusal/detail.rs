@@ -44,6 +44,8 @@ pub enum ExchangeInvalid {
 /// The limit that allows no more queues, exchanges or vhosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LimitReached {
+    /// A node's disk has no space for more metadata.
+    Disk,
     /// A quota on exchanges or bindings.
     Quota {
         /// Whose it is.

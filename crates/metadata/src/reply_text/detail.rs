@@ -36,6 +36,7 @@ pub(super) fn exchange(reason: &ExchangeInvalid) -> String {
 
 pub(super) fn limit(reached: &LimitReached) -> String {
     match reached {
+        LimitReached::Disk => "a node's disk is full: consume or purge messages, or enlarge the disk".to_owned(),
         LimitReached::Quota { tenant, quota, limit } => format!(
             "{tenant} has reached its limit {} ({limit}): delete unused ones, or raise the limit",
             quota.as_str()

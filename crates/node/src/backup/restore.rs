@@ -66,6 +66,7 @@ impl Restore {
         let (mut source, dir) = (source::open(&self.file, &self.keys)?, &config.node.data_dir);
         let mut contents = Contents::<&mut dyn Read>::open(&mut source)?;
         let links = links::store::stop_all(&mut contents.metadata);
+        crate::data_dir::act_as_owner(dir)?;
         let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));
         let folder = folder.with_context(|| format!("cannot create the data directory {}", dir.display()))?;
         let is_busy = flock(&folder, FlockOperation::NonBlockingLockExclusive) == Err(rustix::io::Errno::WOULDBLOCK);

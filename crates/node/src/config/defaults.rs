@@ -67,6 +67,7 @@ impl Default for ClusterSection {
             address: String::new(),
             id: String::new(),
             rejoin: false,
+            restored: String::new(),
             hold_upgrade: false,
             shards: 0,
             heartbeat_ms: 100,

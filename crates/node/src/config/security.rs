@@ -22,17 +22,21 @@ impl Default for SendersSection {
     }
 }
 
+/// Reads the keys that seal a store. An empty path names none.
+pub(crate) fn read_seal_keys(path: &std::path::Path) -> anyhow::Result<storage::SealKeys> {
+    if path.as_os_str().is_empty() {
+        return Ok(storage::SealKeys::default());
+    }
+    let keys = text::read(path).and_then(|text| text.parse().map_err(anyhow::Error::msg));
+    keys.with_context(|| {
+        format!("storage.key_file: cannot use {} (`openssl rand -base64 32` makes a key)", path.display())
+    })
+}
+
 impl Config {
     /// Reads the keys that seal the store.
     pub(crate) fn seal_keys(&self) -> anyhow::Result<storage::SealKeys> {
-        let path = &self.storage.key_file;
-        if path.as_os_str().is_empty() {
-            return Ok(storage::SealKeys::default());
-        }
-        let keys = text::read(path).and_then(|text| text.parse().map_err(anyhow::Error::msg));
-        keys.with_context(|| {
-            format!("storage.key_file: cannot use {} (`openssl rand -base64 32` makes a key)", path.display())
-        })
+        read_seal_keys(&self.storage.key_file)
     }
 
     /// Reads the file of back ends, if one is named, and returns the broker's settings for logins and senders.

@@ -29,7 +29,7 @@ pub(super) fn delay(data_dir: &Path, now: Timestamp) -> Duration {
 pub(super) fn record(data_dir: &Path, now: Timestamp) -> anyhow::Result<()> {
     let lines: Vec<String> = recent(data_dir, now).into_iter().chain([now.0]).map(|at| format!("{at}\n")).collect();
     let file = data_dir.join(FILE);
-    fs::write(&file, lines.concat()).with_context(|| format!("cannot write {}", file.display()))
+    storage::damage::write_note(&file, &lines.concat()).with_context(|| format!("cannot write {}", file.display()))
 }
 
 /// Reads the times that still count. A damaged file only shortens the wait.

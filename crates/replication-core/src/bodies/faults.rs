@@ -18,6 +18,7 @@ const LOG_PERIOD: Duration = Duration::from_secs(10);
 
 /// The repair task reads a damaged entry at most once in this time, unless it is told to try again.
 const REREAD_PERIOD: Duration = Duration::from_secs(30);
+const REREAD_PERIOD_MIN: Duration = Duration::from_secs(1);
 
 /// How long a replica that does not answer is waited for. A node restarts within this time.
 pub(super) const SILENT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -47,6 +48,8 @@ struct Fault {
     is_damage: bool,
     /// Set when the repair task has found the bodies unreadable too.
     is_verified: bool,
+    /// Set when a read, also of a store that was set aside, has failed in a way that [may pass](storage::Error::may_pass).
+    may_pass: bool,
     /// When the repair task last met damage there.
     failed_at: Option<Instant>,
     /// The replicas that gave no answer when all were last asked.
@@ -89,6 +92,7 @@ impl Fault {
             is_requested: false,
             is_damage: false,
             is_verified: false,
+            may_pass: false,
             failed_at: None,
             unanswered: Vec::new(),
         }
@@ -182,14 +186,27 @@ impl Faults {
     }
 
     /// Notes that the repair task has met damage when it read an entry.
-    pub(crate) fn read_failed(&mut self, index: u64, now: Instant) {
-        self.entries.entry(index).and_modify(|fault| fault.failed_at = Some(now));
+    pub(crate) fn read_failed(&mut self, index: u64, now: Instant, may_pass: bool) {
+        self.entries
+            .entry(index)
+            .and_modify(|fault| (fault.failed_at, fault.may_pass) = (Some(now), fault.may_pass || may_pass));
     }
 
     /// Returns whether that was so a moment ago. A read of a bad sector may take seconds, so not every round repeats it.
     pub(crate) fn has_just_failed(&self, index: u64, now: Instant) -> bool {
         let failed_at = self.entries.get(&index).and_then(|fault| fault.failed_at);
-        failed_at.is_some_and(|at| now.duration_since(at) < REREAD_PERIOD)
+        failed_at.is_some_and(|at| now.duration_since(at) < self.pause(index, at, REREAD_PERIOD))
+    }
+
+    /// Returns the time until the next attempt. For an error that may pass, it grows to `longest` with the fault's age.
+    pub(crate) fn pause(&self, index: u64, now: Instant, longest: Duration) -> Duration {
+        let passing = self.entries.get(&index).filter(|fault| fault.may_pass);
+        passing.map_or(longest, |fault| (now.duration_since(fault.since) / 4).clamp(REREAD_PERIOD_MIN, longest))
+    }
+
+    /// Returns whether it is too early to say that this replica lacks an entry, because its error may still pass.
+    pub(crate) fn may_return(&self, index: u64, now: Instant) -> bool {
+        self.entries.get(&index).is_some_and(|fault| fault.may_pass) && !self.is_overdue(index, now)
     }
 
     /// Gives up waiting for an entry. Returns whether it was still awaited.

@@ -98,7 +98,7 @@ fn a_round_that_decides_nothing_keeps_the_replicas_that_have_not_answered() {
 fn a_damaged_entry_is_read_again_only_after_a_while_or_on_request() {
     let (mut faults, now) = (Faults::default(), Instant::now());
     faults.verify(3, now);
-    faults.read_failed(3, now);
+    faults.read_failed(3, now, false);
     faults.postpone(3, now);
     assert!(faults.has_just_failed(3, now + Duration::from_secs(29)));
     assert!(!faults.has_just_failed(3, now + Duration::from_secs(30)));
@@ -127,4 +127,16 @@ fn an_unreadable_entry_does_not_stop_a_follower_that_has_it() {
     assert!([3, 7].into_iter().all(|index| store.damage_blob(GROUP, index, BlobDamage::Unreadable)));
     let records = bodies.read_log(3..10, usize::MAX, 4).unwrap();
     assert_eq!(Vec::from_iter(records.iter().map(|record| record.blob.is_empty())), [true, false, false, false]);
+}
+
+#[test]
+fn a_read_that_may_pass_is_repeated_soon_and_decides_nothing_for_half_a_minute() {
+    let (mut faults, began) = (Faults::default(), Instant::now());
+    let at = |seconds| began + Duration::from_secs(seconds);
+    faults.verify(1, began);
+    faults.read_failed(1, began, true);
+    assert!(!faults.has_just_failed(1, at(1)));
+    faults.read_failed(1, at(20), true);
+    assert_eq!([24, 25].map(|now| faults.has_just_failed(1, at(now))), [true, false]);
+    assert_eq!([29, 30].map(|now| faults.may_return(1, at(now))), [true, false]);
 }

@@ -2,8 +2,10 @@
 //! read as a message.
 
 use std::{
+    collections::VecDeque,
     io,
     net::SocketAddr,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -12,6 +14,7 @@ use telemetry::Seldom;
 use tls::HANDSHAKE_TIME_MAX;
 use tokio::{
     net::{TcpListener, TcpStream},
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     time::timeout,
 };
 use tonic::transport::{Error, server::Router};
@@ -27,26 +30,55 @@ use crate::api::BoxFuture;
 /// left). It goes on refusing at once, so a loop without a pause would use up a core.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// How many connections may be at their beginning at once. Nodes are through with it in milliseconds; others are cut off
-/// after [`HANDSHAKE_TIME_MAX`].
-const BEGINNING_MAX: usize = 512;
-
 /// The address for other nodes.
 pub(super) struct Accepting {
     pub(super) listener: TcpListener,
     pub(super) tls: Option<PeerTls>,
+    pub(super) connections_max: usize,
+}
+
+/// Bounds the open connections, so that they never take the store's file descriptors.
+struct Places {
+    free: Arc<Semaphore>,
+    /// Each ends a connection that is at its beginning, the oldest first. Nodes are through with that in milliseconds.
+    beginning: VecDeque<oneshot::Sender<()>>,
+}
+
+impl Places {
+    /// Returns the place of a new connection, and the signal to give it up for a later one.
+    async fn take(&mut self) -> Option<(OwnedSemaphorePermit, oneshot::Receiver<()>)> {
+        self.beginning.retain(|evict| !evict.is_closed());
+        if self.free.available_permits() == 0 {
+            self.beginning.pop_front();
+        }
+        let place = Arc::clone(&self.free).acquire_owned().await.ok()?;
+        let (evict, evicted) = oneshot::channel();
+        self.beginning.push_back(evict);
+        Some((place, evicted))
+    }
 }
 
 impl Listening for Accepting {
     fn serve(self: Box<Self>, router: Router) -> BoxFuture<Result<(), Error>> {
-        let Accepting { listener, tls } = *self;
-        let accepted = stream::unfold((listener, Seldom::default()), |(listener, mut refused)| async move {
-            let connection = next_peer(&listener, &mut refused).await;
-            Some((connection, (listener, refused)))
+        let Accepting { listener, tls, connections_max } = *self;
+        let places = Places { free: Arc::new(Semaphore::new(connections_max)), beginning: VecDeque::new() };
+        let accepted =
+            stream::unfold((listener, places, Seldom::default()), |(listener, mut places, mut refused)| async move {
+                let connection = next_peer(&listener, &mut refused).await;
+                Some(((connection, places.take().await?), (listener, places, refused)))
+            });
+        let begun = accepted.map(move |((connection, peer), (place, evicted))| {
+            let begun = begin(connection, peer, tls.clone());
+            async move {
+                tokio::select! {
+                    biased;
+                    begun = begun => begun.map(|stream| stream.holding(place)),
+                    _ = evicted => None,
+                }
+            }
         });
-        let begun = accepted.map(move |(connection, peer)| begin(connection, peer, tls.clone()));
         let connections =
-            begun.buffer_unordered(BEGINNING_MAX).filter_map(|begun| async { begun.map(Ok::<_, io::Error>) });
+            begun.buffer_unordered(connections_max + 1).filter_map(|begun| async { begun.map(Ok::<_, io::Error>) });
         Box::pin(async move {
             let connections = std::pin::pin!(connections);
             router.serve_with_incoming(connections).await
@@ -108,6 +140,20 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
     use super::*;
+
+    #[tokio::test]
+    async fn the_oldest_connection_that_has_not_begun_gives_its_place_to_a_new_one() {
+        let mut places = Places { free: Arc::new(Semaphore::new(3)), beginning: VecDeque::new() };
+        let (_node, _) = places.take().await.unwrap();
+        let (oldest, evicted) = places.take().await.unwrap();
+        let (_younger, mut kept) = places.take().await.unwrap();
+        let give_up = async move {
+            evicted.await.ok();
+            drop(oldest);
+        };
+        assert!(tokio::join!(places.take(), give_up).0.is_some());
+        assert_eq!(kept.try_recv(), Err(oneshot::error::TryRecvError::Empty));
+    }
 
     #[tokio::test]
     async fn a_listener_without_file_descriptors_rests_and_goes_on() {

@@ -11,6 +11,7 @@ use tls::{Certificate, Stream};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
+    sync::OwnedSemaphorePermit,
 };
 use tonic::transport::server::Connected;
 
@@ -56,11 +57,17 @@ impl PeerCertificate {
 pub(super) struct PeerStream {
     stream: Stream,
     certificate: PeerCertificate,
+    /// Its place among the open connections.
+    _place: Option<OwnedSemaphorePermit>,
 }
 
 impl PeerStream {
     pub(super) fn plain(stream: TcpStream) -> Self {
-        PeerStream { stream: Stream::Plain(stream), certificate: PeerCertificate::default() }
+        PeerStream { stream: Stream::Plain(stream), certificate: PeerCertificate::default(), _place: None }
+    }
+
+    pub(super) fn holding(self, place: OwnedSemaphorePermit) -> Self {
+        PeerStream { _place: Some(place), ..self }
     }
 
     /// A connection after its handshake.
@@ -73,7 +80,7 @@ impl PeerStream {
             return Err(format!("{} is the certificate of a client, not of a node", certificate.subject));
         }
         let shown = certificate.map(|certificate| Arc::new(Shown { certificate, is_optional }));
-        Ok(PeerStream { stream, certificate: PeerCertificate(shown) })
+        Ok(PeerStream { stream, certificate: PeerCertificate(shown), _place: None })
     }
 }
 

@@ -16,10 +16,14 @@ use crate::api::BoxFuture;
 /// once.
 pub(super) const UNACKED_MAX: Duration = Duration::from_millis(1500);
 
+/// The connections that are accepted at once, unless the node has fewer file descriptors.
+const CONNECTIONS_MAX: usize = 2048;
+
 /// The machine's network. The default is without TLS.
 #[derive(Clone, Debug, Default)]
 pub struct Tcp {
     pub(super) tls: Option<PeerTls>,
+    connections_max: Option<usize>,
 }
 
 /// TLS between nodes.
@@ -34,7 +38,13 @@ pub struct PeerTls {
 impl Tcp {
     /// The machine's network, with TLS between nodes.
     pub fn secure(tls: PeerTls) -> Self {
-        Tcp { tls: Some(tls) }
+        Tcp { tls: Some(tls), connections_max: None }
+    }
+
+    /// Limits the connections that are accepted at once.
+    #[must_use]
+    pub fn accepting(self, connections_max: usize) -> Self {
+        Tcp { connections_max: Some(connections_max), ..self }
     }
 }
 
@@ -49,10 +59,10 @@ impl Network for Tcp {
     }
 
     fn listen(&self, address: SocketAddr) -> BoxFuture<io::Result<Box<dyn Listening>>> {
-        let tls = self.tls.clone();
+        let (tls, connections_max) = (self.tls.clone(), self.connections_max.unwrap_or(CONNECTIONS_MAX));
         Box::pin(async move {
             let listening: Box<dyn Listening> =
-                Box::new(Accepting { listener: TcpListener::bind(address).await?, tls });
+                Box::new(Accepting { listener: TcpListener::bind(address).await?, tls, connections_max });
             Ok(listening)
         })
     }

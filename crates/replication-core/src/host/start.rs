@@ -29,7 +29,7 @@ use crate::{
     },
     peers::{
         LinkEvents, Local, PeerAddress, Peers, alarms::Alarms, ask::Asking, counts::Counts, health::Health,
-        liveness::Liveness, starvation,
+        liveness::Liveness, room::Allowance, starvation,
     },
     queues::{
         client,
@@ -80,11 +80,20 @@ impl Host {
         let routes =
             Arc::new(Routes { node, peers: Arc::clone(&peers), batchers: RwLock::default(), local: Arc::default() });
         let route: Arc<dyn Route> = routes.clone();
-        let router = Arc::new(Router::new(node, boot, Arc::clone(&route), Arc::clone(&sessions), observer));
+        let health = Arc::new(Health::new(config.environment.clock.clone()));
+        let allowance = Arc::new(Allowance::new(node, Arc::clone(&health)));
+        let router = Arc::new(Router::new(
+            node,
+            boot,
+            Arc::clone(&route),
+            Arc::clone(&sessions),
+            observer,
+            Arc::clone(&allowance),
+        ));
         let others =
             Others { peers: Arc::clone(&peers), route, liveness: Arc::clone(&liveness), members: Arc::clone(&members) };
         let meta = MetaState::new(node, boot, router.clone(), others);
-        let alarms = Alarms::new(node, Arc::clone(&peers), Arc::clone(&liveness), Arc::clone(&sessions));
+        let alarms = Alarms::new(node, Arc::clone(&peers), Arc::clone(&liveness), Arc::clone(&sessions), allowance);
         Arc::new_cyclic(|this| Host {
             store: Arc::clone(&store),
             alarms,
@@ -100,7 +109,7 @@ impl Host {
             clock: config.environment.clock.clone(),
             peers,
             asked: Arc::default(),
-            health: Arc::new(Health::new(config.environment.clock.clone())),
+            health,
             liveness,
             routes,
             sessions,

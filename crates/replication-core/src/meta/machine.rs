@@ -5,7 +5,8 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use super::replay::{PROPOSALS_KEY, Proposal, Replay, decode_proposal};
+use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::oneshot;
 use types::{Blob, GroupId, NodeId};
@@ -28,7 +29,7 @@ const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Most proposals of this node that wait for an answer.
 const PENDING_MAX: usize = 65_536;
 /// Size of a proposal's origin: node, incarnation and number.
-const ORIGIN_BYTES: usize = 24;
+pub(super) const ORIGIN_BYTES: usize = 24;
 
 /// What the metadata machine shares with those who propose changes.
 pub struct MetaState {
@@ -226,20 +227,15 @@ pub struct MetaMachine {
     proposals: Proposals,
 }
 
-/// The key of [`Proposals`] in snapshots, far from those of the metadata.
-const PROPOSALS_KEY: u64 = u64::MAX;
-
 impl MetaMachine {
     pub(crate) fn new(state: Arc<MetaState>, batcher: Arc<Batcher>) -> Self {
         MetaMachine { state, batcher, proposals: Proposals::default() }
     }
 
-    fn apply_chunk(&mut self, mut chunk: Bytes, now: types::Timestamp, index: u64) {
-        assert!(chunk.len() >= ORIGIN_BYTES, "a committed proposal names its origin");
-        let (node, boot, id) = (NodeId(chunk.get_u64_le()), chunk.get_u64_le(), chunk.get_u64_le());
+    fn apply_chunk(&mut self, chunk: Bytes, now: types::Timestamp, index: u64) {
         // Every replica reads the same bytes: what cannot be read stops this group everywhere (ADR 0011).
-        let command =
-            proto::metadata::decode_command(chunk).expect("a committed command is of a version this node knows");
+        let Proposal { node, boot, id, command } =
+            decode_proposal(chunk).expect("a committed command is of a version this node knows");
         let own = node == self.state.node && boot == self.state.boot;
         if !self.proposals.is_first(node, boot, id) {
             if own {
@@ -309,10 +305,10 @@ impl Machine for MetaMachine {
         segments
     }
 
-    fn restore(&mut self, mut segments: Vec<(u64, Bytes)>) -> Result<(), proto::DecodeError> {
-        let proposals = segments.iter().position(|(key, _)| *key == PROPOSALS_KEY).map(|at| segments.remove(at).1);
-        self.proposals = proposals.map(Proposals::decode).transpose()?.unwrap_or_default();
-        *self.state.machine.write() = proto::metadata::decode_snapshot(segments)?;
+    fn restore(&mut self, segments: Vec<(u64, Bytes)>) -> Result<(), proto::DecodeError> {
+        let Replay { machine, proposals } = Replay::restore(segments)?;
+        self.proposals = proposals;
+        *self.state.machine.write() = machine;
         self.state.mirror_format();
         let machine = self.state.machine.read();
         self.state.members.update(&machine);

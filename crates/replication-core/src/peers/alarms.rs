@@ -14,7 +14,7 @@ use types::NodeId;
 
 use crate::{
     api::{AlarmKind, Sessions},
-    peers::{Peers, liveness::Liveness, wire},
+    peers::{Peers, liveness::Liveness, room::Allowance, wire},
 };
 
 /// The alarms of this node, and those that its peers have told it of.
@@ -23,6 +23,8 @@ pub struct Alarms {
     peers: Arc<Peers>,
     liveness: Arc<Liveness>,
     sessions: Arc<dyn Sessions>,
+    /// What may be written in spite of the disk alarms.
+    pub allowance: Arc<Allowance>,
     state: Mutex<State>,
 }
 
@@ -35,8 +37,14 @@ struct State {
 }
 
 impl Alarms {
-    pub(crate) fn new(node: NodeId, peers: Arc<Peers>, liveness: Arc<Liveness>, sessions: Arc<dyn Sessions>) -> Self {
-        Alarms { node, peers, liveness, sessions, state: Mutex::default() }
+    pub(crate) fn new(
+        node: NodeId,
+        peers: Arc<Peers>,
+        liveness: Arc<Liveness>,
+        sessions: Arc<dyn Sessions>,
+        allowance: Arc<Allowance>,
+    ) -> Self {
+        Alarms { node, peers, liveness, sessions, allowance, state: Mutex::default() }
     }
 
     /// Raises or clears an alarm of this node, and tells the peers.
@@ -49,11 +57,6 @@ impl Alarms {
             self.peers.control_all(&message(own));
             self.refresh(&mut state);
         }
-    }
-
-    /// Whether this node's own disk alarm stands.
-    pub fn is_short_of_disk(&self) -> bool {
-        self.state.lock().nodes.get(&self.node).is_some_and(|own| own.contains(&AlarmKind::Disk))
     }
 
     /// Tells a peer all alarms of this node: its control link has just come up, so it may have missed some.
@@ -86,6 +89,8 @@ impl Alarms {
         let standing: Vec<_> = there.flat_map(|(node, kinds)| kinds.iter().map(|kind| (*node, *kind))).collect();
         if standing != state.told {
             state.told.clone_from(&standing);
+            let short_of_disk = standing.iter().filter(|(_, kind)| *kind == AlarmKind::Disk).map(|(node, _)| *node);
+            self.allowance.follow(short_of_disk.collect(), self.peers.nodes().len() + 1);
             self.sessions.alarms_changed(standing);
         }
     }

@@ -29,6 +29,7 @@ use crate::{
         Peers,
         delays::{self, Delays, SYNC_MAX},
         history::Position,
+        room::DiskSpace,
         starvation::{ALLOWANCE_MAX, Starvation},
         wire,
     },
@@ -111,8 +112,8 @@ pub struct Health {
     pub findings: Arc<Findings>,
     /// This node's replicas that lack message bodies which no other replica has supplied.
     incomplete: Mutex<Vec<GroupId>>,
-    /// The free disk space above the limit of this node's disk alarm. Unit: bytes.
-    pub disk_room: Mutex<Option<u64>>,
+    /// The space on this node's disk.
+    pub disk: Mutex<DiskSpace>,
 }
 
 #[derive(Clone, Debug)]
@@ -127,7 +128,7 @@ struct Heard {
     replicas: BTreeMap<GroupId, ReplicaReport>,
     stuck: Vec<GroupId>,
     incomplete: Vec<GroupId>,
-    disk_room: Option<u64>,
+    disk: DiskSpace,
 }
 
 impl Heard {
@@ -273,7 +274,7 @@ impl Health {
             starvation: Duration::from_millis(told.starvation_ms).min(ALLOWANCE_MAX),
             replicas: told.replicas.iter().filter_map(ReplicaReport::from_wire).collect(),
             stuck: told.stuck_groups.iter().map(|group| GroupId(*group)).collect(),
-            disk_room: told.disk_room_bytes,
+            disk: DiskSpace::from_wire(told),
             incomplete: told.incomplete_groups.iter().map(|group| GroupId(*group)).collect(),
         };
         self.heard.lock().insert(node, heard);
@@ -319,12 +320,17 @@ impl Health {
         heard.get(&node).is_some_and(|heard| heard.failed.contains(&group) && heard.at.elapsed() < HEARD_FOR)
     }
 
-    /// Returns what a node can write before its disk alarm is raised, if it has said so lately. Unit: bytes.
-    pub fn disk_room_of(&self, own: NodeId, node: NodeId) -> Option<u64> {
+    /// Returns the space on a node's disk, as far as it has said so lately.
+    pub fn disk_of(&self, own: NodeId, node: NodeId) -> DiskSpace {
         if node == own {
-            return *self.disk_room.lock();
+            return self.disk.lock().clone();
         }
-        self.heard.lock().get(&node).filter(|heard| heard.is_fresh())?.disk_room
+        self.heard
+            .lock()
+            .get(&node)
+            .filter(|heard| heard.is_fresh())
+            .map(|heard| heard.disk.clone())
+            .unwrap_or_default()
     }
 
     /// Returns how long ago a peer reported last.
@@ -394,6 +400,7 @@ impl Health {
     fn message(&self) -> p::Message {
         let failed_groups = self.failed.lock().iter().map(|group| group.0).collect();
         let replicas = self.reports.lock().iter().map(|(group, report)| report.to_wire(*group)).collect();
+        let disk = self.disk.lock().clone();
         let health = p::Health {
             clock_ms: self.clock.now().0,
             disk_stalled: self.is_stalled(),
@@ -403,7 +410,13 @@ impl Health {
             starvation_ms: millis(self.starvation.allowance()),
             replicas,
             stuck_groups: self.stuck().into_keys().map(|group| group.0).collect(),
-            disk_room_bytes: *self.disk_room.lock(),
+            disk_room_bytes: disk.room,
+            disk_spare_bytes: disk.spare,
+            replica_sizes: disk
+                .replicas
+                .iter()
+                .map(|(group, bytes)| p::ReplicaSize { group: group.0, bytes: *bytes })
+                .collect(),
             incomplete_groups: self.incomplete.lock().iter().map(|group| group.0).collect(),
         };
         wire::message(p::message::Kind::Health(health))

@@ -64,9 +64,20 @@ pub trait Port: Send + Sync + 'static {
     /// Installs a snapshot that has arrived completely.
     fn install(self: Arc<Self>, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>>;
     /// Stores blobs of a snapshot ahead of its installation; waits while too many bytes wait for the disk.
-    fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()>;
+    fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<Intake>;
     /// Has the blobs of an installed snapshot checked. `unsent` are those that the sender named, and then left out.
     fn check_blobs(&self, unsent: Vec<u64>);
+}
+
+/// What a replica does with message bodies that other replicas have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Intake {
+    /// It stores them.
+    Stored,
+    /// Its disk is full, and it goes on without them: it has to take the acknowledgements and purges that free space.
+    Skipped,
+    /// It has no vote yet, and they would raise its node's disk alarm.
+    Refused,
 }
 
 /// What a candidate asks for.
@@ -107,8 +118,6 @@ pub trait Node: Send + Sync + 'static {
     fn stream(&self, peer: NodeId, boot: u64, is_open: bool);
     /// Answers a node that wants to found the cluster.
     fn found(&self, request: p::FoundRequest) -> p::FoundReply;
-    /// Returns whether this node has too little free disk space to accept data that can wait.
-    fn is_short_of_disk(&self) -> bool;
     /// Answers a node that wants to join the cluster.
     fn join(&self, request: p::JoinRequest) -> BoxFuture<p::JoinReply>;
     /// Returns a member's name and where it is reached, as `host:port`; `None` when there is no such member.
@@ -252,7 +261,7 @@ impl Peer for Service {
             .node
             .port(group)
             .ok_or_else(|| Status::not_found(format!("this node has no replica of group {group}")))?;
-        let vote = snapshot::receive(start, parts, port, || self.node.is_short_of_disk()).await?;
+        let vote = snapshot::receive(start, parts, port).await?;
         Ok(Response::new(p::SnapshotDone { vote: Some(wire::vote(&vote)) }))
     }
 

@@ -18,7 +18,7 @@ use types::{GroupId, NodeId};
 
 use crate::peers::{
     Peers, link,
-    server::{PortBox, invalid},
+    server::{Intake, PortBox, invalid},
     wire,
 };
 use crate::{
@@ -86,7 +86,6 @@ pub(crate) async fn receive(
     start: p::SnapshotStart,
     mut parts: impl Stream<Item = Received> + Unpin,
     port: PortBox,
-    is_short_of_disk: impl Fn() -> bool,
 ) -> Result<Vote, Status> {
     let group = GroupId(start.group);
     let vote = wire::vote_from(start.vote).map_err(invalid)?;
@@ -97,17 +96,19 @@ pub(crate) async fn receive(
     let mut live = start.live;
     let (mut segments, mut received, mut number) = (Vec::new(), BTreeSet::<u64>::new(), 0);
     while let Some(part) = parts.next().await.transpose()? {
-        if is_short_of_disk() {
-            // What has come stays, and is written again by the next try.
-            tracing::warn!(group_id = %group, "rejected a snapshot, too little disk space is free");
-            return Err(Status::resource_exhausted("too little disk space is free for a snapshot"));
-        }
         number += 1;
         port.snapshot_part(number);
         match part.part {
             Some(Part::Blobs(blobs)) => {
-                received.extend(&blobs.indexes);
-                port.put_blobs(blobs.indexes.into_iter().zip(blobs.blobs).collect()).await;
+                match port.put_blobs(blobs.indexes.iter().copied().zip(blobs.blobs).collect()).await {
+                    Intake::Stored => received.extend(blobs.indexes),
+                    Intake::Skipped => {}
+                    Intake::Refused => {
+                        // What has come stays, and is written again by the next try.
+                        tracing::warn!(group_id = %group, "rejected a snapshot, too little disk space is free");
+                        return Err(Status::resource_exhausted("too little disk space is free for a snapshot"));
+                    }
+                }
             }
             Some(Part::Live(more)) => live.extend(more.indexes),
             Some(Part::Segments(s)) => segments.extend(s.keys.into_iter().zip(s.values)),

@@ -6,6 +6,7 @@
 mod borrow;
 mod lost;
 mod search;
+mod set_aside;
 pub mod supply;
 
 use std::{
@@ -174,7 +175,9 @@ impl Repairer {
             }
         }
         let mut newly_lost = 0;
-        for (index, verdict) in Search::new(self, wanted, next_index).run().await {
+        let mut verdicts = Search::new(self, wanted.clone(), next_index).run().await;
+        self.search_set_aside(wanted, &mut verdicts).await?;
+        for (index, verdict) in verdicts {
             match verdict {
                 Verdict::Found(blob) => copies.push((index, blob)),
                 Verdict::Pending => bodies.faults().postpone(index, Instant::now() + ROUND),
@@ -199,8 +202,9 @@ impl Repairer {
     /// Notes that no replica has supplied an entry. Returns whether it is given up now.
     fn not_found(&self, index: u64, unanswered: Vec<NodeId>) -> bool {
         let bodies = &self.group.bodies;
-        let is_lost = unanswered.is_empty() || bodies.faults().is_overdue(index, Instant::now());
-        let pause = if unanswered.is_empty() { LOST_RETRY } else { ROUND };
+        let is_final = unanswered.is_empty() && !bodies.faults().may_return(index, Instant::now());
+        let is_lost = is_final || bodies.faults().is_overdue(index, Instant::now());
+        let pause = if is_final { bodies.faults().pause(index, Instant::now(), LOST_RETRY) } else { ROUND };
         bodies.faults().not_supplied(index, Instant::now() + pause, unanswered);
         if !is_lost {
             return false;
@@ -242,8 +246,8 @@ fn check(group: &Group<ShardMachine>, due: Vec<u64>) -> (Vec<Checked>, u64) {
             continue;
         }
         let stored = bodies.read_stored(index);
-        if let Stored::Damaged(_) = stored {
-            bodies.faults().read_failed(index, Instant::now());
+        if let Stored::Damaged(cause) = &stored {
+            bodies.faults().read_failed(index, Instant::now(), storage::may_pass(cause));
         }
         if let Stored::Blob(blob) = &stored {
             bytes += blob.as_bytes().len();

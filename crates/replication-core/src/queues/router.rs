@@ -1,7 +1,7 @@
 //! Sends each command to the group that has its queue now, so that sessions need not know of moves (ADR 0061).
 //!
-//! A request waits while one of its queues is being handed over, and while one of its groups changes its epoch. Later
-//! requests of its session to the same address wait behind it.
+//! A request waits while one of its queues is being handed over, while one of its groups changes its epoch, and while the
+//! disks have no [`Allowance`] for its messages. Later requests of its session to the same address wait behind it.
 
 mod holdings;
 mod places;
@@ -31,6 +31,7 @@ use super::{
 };
 use crate::{
     api::{AckOrder, Answer, ChunkReplies, MetadataObserver, Sessions},
+    peers::room::Allowance,
     raft::batcher::Route,
 };
 
@@ -42,6 +43,7 @@ pub struct Router {
     sessions: Arc<dyn Sessions>,
     /// Hears of the metadata after the router.
     observer: Arc<dyn MetadataObserver>,
+    allowance: Arc<Allowance>,
     /// The data directory has format 3, so chunks may have target sets.
     pub is_format_marked: AtomicBool,
     /// Locked before the clients and the holdings.
@@ -59,6 +61,14 @@ struct State {
     waiting: VecDeque<(Request, u32)>,
     /// The sessions and addresses of those.
     blocked: BTreeSet<(SessionId, GroupId)>,
+    /// Set if one of them waits for the allowance.
+    lacks_allowance: bool,
+}
+
+impl State {
+    fn is_idle(&self) -> bool {
+        self.places.is_settled() && self.waiting.is_empty()
+    }
 }
 
 impl Router {
@@ -68,6 +78,7 @@ impl Router {
         route: Arc<dyn Route>,
         sessions: Arc<dyn Sessions>,
         observer: Arc<dyn MetadataObserver>,
+        allowance: Arc<Allowance>,
     ) -> Self {
         Router {
             node,
@@ -75,6 +86,7 @@ impl Router {
             route,
             sessions,
             observer,
+            allowance,
             is_format_marked: AtomicBool::new(false),
             state: Arc::default(),
             clients: RwLock::default(),
@@ -113,7 +125,7 @@ impl Router {
 
     /// Returns whether no request waits here, or would.
     pub(crate) fn is_idle(&self) -> bool {
-        self.state.read().places.is_settled()
+        self.state.read().is_idle()
     }
 
     /// Returns a receiver that is notified when the moves in the metadata or [`Router::group_of`] may have changed.
@@ -174,7 +186,22 @@ impl Router {
             interrupted.extend(is_dropped.then_some((origin.session, origin.address)));
             !is_dropped
         });
+        self.retry_allowance(&mut late);
         Waiter::fail_all(late, &*self.sessions);
+    }
+
+    fn retry_allowance(&self, refused: &mut Vec<Waiter>) {
+        let mut state = self.state.write();
+        if std::mem::take(&mut state.lacks_allowance) {
+            state.blocked.clear();
+            for request in std::mem::take(&mut state.waiting) {
+                self.dispatch_or_wait(&mut state, request, refused);
+            }
+        }
+    }
+
+    fn is_allowed(&self, request: &Request) -> bool {
+        request.blob.slot_count() == 0 || self.allowance.take(request.blob.as_bytes().len())
     }
 
     /// Sends the requests that wait, as soon as they may go, until the future is dropped.
@@ -188,7 +215,7 @@ impl Router {
 
     fn accept(&self, mut request: Request) {
         let (mut refused, state) = (Vec::new(), self.state.read());
-        if state.places.is_settled() {
+        if state.is_idle() && self.is_allowed(&request) {
             Holdings::follow(&self.holdings, &mut request);
             self.dispatch(&state.places, request, &mut refused);
             drop(state);
@@ -203,12 +230,14 @@ impl Router {
 
     fn dispatch_or_wait(&self, state: &mut State, (request, ticks): (Request, u32), refused: &mut Vec<Waiter>) {
         let key = (request.origin.session, request.origin.address);
-        if state.blocked.contains(&key) || state.places.holds(&request) {
-            state.blocked.insert(key);
-            state.waiting.push_back((request, ticks));
-        } else {
-            self.dispatch(&state.places, request, refused);
+        if !state.blocked.contains(&key) && !state.places.holds(&request) {
+            if self.is_allowed(&request) {
+                return self.dispatch(&state.places, request, refused);
+            }
+            state.lacks_allowance = true;
         }
+        state.blocked.insert(key);
+        state.waiting.push_back((request, ticks));
     }
 
     fn dispatch(&self, places: &Places, request: Request, refused: &mut Vec<Waiter>) {

@@ -402,7 +402,8 @@ fn concerns_lost_messages(command: &Command) -> bool {
     )
 }
 
-fn decode(batch: &Batch) -> Result<(Timestamp, Vec<Chunk>), proto::DecodeError> {
+/// Returns the time and the chunks of an entry.
+pub fn decode(batch: &Batch) -> Result<(Timestamp, Vec<Chunk>), proto::DecodeError> {
     let (proposed_at, chunks) = batcher::disassemble(batch.head.clone())?;
     let chunks = chunks.into_iter().map(proto::chunk::decode).collect::<Result<_, _>>()?;
     Ok((proposed_at, chunks))

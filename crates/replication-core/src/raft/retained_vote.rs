@@ -12,12 +12,13 @@
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use proto::DecodeError;
+use proto::{DecodeError, generated::peer as p};
 use storage::LogStore;
 use types::GroupId;
 
 use crate::{
     log_codec,
+    peers::history::Position,
     raft_types::{LogId, Vote},
 };
 
@@ -50,6 +51,22 @@ impl Promise {
     /// Stores the promise. Blocks until it is durable.
     pub(crate) fn keep(&self, store: &Arc<dyn LogStore>, group: GroupId) -> Result<(), storage::Error> {
         store.write_node_value(&key(group), self.encode())
+    }
+
+    /// Returns how far a group is in a store, with the promises of earlier replicas.
+    pub fn position(store: &Arc<dyn LogStore>, group: GroupId) -> Result<p::Position, PromiseError> {
+        let state = store.recover(group)?;
+        let vote = state.vote.clone().map(log_codec::vote).transpose()?;
+        let highest = Promise::read(store, group)?.and(vote, log_codec::last_log_id(&state)?);
+        let term = highest.vote.map_or(0, |vote| vote.leader_id.term);
+        Ok(Position { term, log: highest.last }.to_wire(group))
+    }
+
+    /// Has this node promise as much as another replica has reached, in a later term that has no leader yet. So only a replica
+    /// with that much of the log can be elected. Blocks until that is durable.
+    pub fn adopt(store: &Arc<dyn LogStore>, position: &p::Position) -> Result<(), PromiseError> {
+        let (group, Position { term, log }) = Position::from_wire(position);
+        Ok(Promise::read(store, group)?.and(Some(Vote::new(term + 1, 0)), log).keep(store, group)?)
     }
 
     /// Combines the promise with the vote and the last log id of another replica.

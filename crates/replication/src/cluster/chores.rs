@@ -1,7 +1,10 @@
 //! The periodic duties of the metadata group's leader: it plans changes of members and placements, one step at a time,
 //! and removes the queues that lived in the memory of nodes that are gone.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use capabilities::Capability;
 use metadata::{Cluster, ClusterCommand, Observed, Plan};
@@ -14,6 +17,7 @@ use replication_core::{
     peers::{
         health::Health,
         liveness::{Liveness, Verdict},
+        room::DiskSpace,
     },
 };
 use tokio::time::Instant;
@@ -139,7 +143,16 @@ pub(crate) fn observe(
 ) -> Observed {
     let nodes = || cluster.members.keys().copied();
     let silent_for = |node: NodeId, time: Duration| node != own && liveness.silent_for(node) >= time;
+    let disks: BTreeMap<NodeId, DiskSpace> = nodes().map(|node| (node, health.disk_of(own, node))).collect();
+    let mut lacks_room = BTreeSet::new();
+    for group in cluster.placements.keys() {
+        let bytes = disks.values().filter_map(|disk| disk.replicas.get(group).copied()).max().unwrap_or(0);
+        let short = disks.iter().filter(|(_, disk)| bytes > 0 && !disk.fits_replica(bytes));
+        lacks_room.extend(short.map(|(node, _)| (*node, *group)));
+    }
     Observed {
+        lacks_room,
+        full: nodes().filter(|node| !disks[node].fits_replica(0)).collect(),
         live: nodes().filter(|node| *node == own || liveness.is_up(*node)).collect(),
         silent: nodes().filter(|node| silent_for(*node, timers.replace_after)).collect(),
         serving: nodes().filter(|node| liveness.is_up(*node) && health.may_have_clients(*node)).collect(),

@@ -11,6 +11,7 @@
 
 mod known;
 pub(crate) mod plan;
+pub(crate) mod restored;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -18,7 +19,9 @@ use bytes::Bytes;
 use capabilities::Level;
 use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
-use proto::generated::peer::{FoundReply, FoundRequest, FoundingPlan, JoinReply, JoinRequest, Member, Members};
+use proto::generated::peer::{
+    FoundReply, FoundRequest, FoundingPlan, JoinReply, JoinRequest, Member, Members, RestoredVolumes,
+};
 use replication_core::{
     config::{Config, Founder},
     peers::{VERSION, found_at, join_at},
@@ -27,13 +30,13 @@ use sha2::{Digest, Sha256};
 use storage::LogStore;
 use types::{NodeId, ShortStr};
 
+pub(crate) use replication_core::node_values::{CLUSTER, UUID};
+
 pub(crate) use self::known::NAME;
 use self::plan::Answered;
 
-pub(crate) const UUID: &str = "uuid";
 /// Bytes of a uuid.
 pub(crate) const UUID_BYTES: usize = 16;
-pub(crate) const CLUSTER: &str = "cluster";
 /// Key of the members that this node knew last.
 pub(crate) const MEMBERS: &str = "members";
 /// Pause between two rounds of asking the other founders.
@@ -138,6 +141,8 @@ pub(crate) struct Founding {
     zone: ShortStr,
     /// Founders that are configured with another cluster name, and that name.
     elsewhere: Mutex<BTreeMap<String, String>>,
+    /// What this node tells the others about a restore of all volumes.
+    restored: RwLock<Option<RestoredVolumes>>,
 }
 
 impl Founding {
@@ -171,6 +176,7 @@ impl Founding {
             founded_before: String::new(),
             zone: ShortStr::default(),
             elsewhere: Mutex::default(),
+            restored: RwLock::default(),
         })
     }
 
@@ -207,14 +213,14 @@ impl Founding {
             }
             return FoundReply::default();
         }
-        let record = self.record.read();
-        record.clone().unwrap_or_else(|| FoundReply {
+        let reply = self.record.read().clone().unwrap_or_else(|| FoundReply {
             name: self.config.name.clone(),
             uuid: self.uuid.clone(),
             founders: self.founders.clone(),
             plan: Some(self.plan(self.proposed.read().clone())),
             ..FoundReply::default()
-        })
+        });
+        FoundReply { restored: self.restored.read().clone(), ..reply }
     }
 
     /// Waits until this node knows its cluster. After each round without success, `tell` gets the nodes that are
@@ -457,6 +463,7 @@ impl Founding {
             agreed: true,
             shards,
             plan: None,
+            restored: None,
         }
     }
 

@@ -14,6 +14,8 @@ use types::{GroupId, NodeId};
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// How long a node gets no new replicas after it did not complete one.
 const AVOIDED_FOR: Duration = Duration::from_secs(30 * 60);
+/// How long a move waits for a new replica's disk. The room that it seems to lack may come back with a flush.
+const FULL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The groups that are on the move, and the nodes that did not complete a replica that they were given.
 #[derive(Debug, Default)]
@@ -21,6 +23,8 @@ pub(crate) struct Moves {
     /// For each group on the move: the round of its placement, and when that was first seen.
     since: BTreeMap<GroupId, (u64, Instant)>,
     avoided: BTreeMap<NodeId, Instant>,
+    /// The nodes that have no room to go on copying, and since when.
+    full: BTreeMap<NodeId, Instant>,
 }
 
 impl Moves {
@@ -30,17 +34,20 @@ impl Moves {
         let moving: BTreeMap<GroupId, u64> =
             cluster.placements.iter().filter(|(_, p)| !p.is_settled()).map(|(group, p)| (*group, p.round)).collect();
         self.since.retain(|group, (round, _)| moving.get(group) == Some(round));
+        self.full = observed.full.iter().map(|node| (*node, self.full.get(node).copied().unwrap_or(now))).collect();
         for (group, round) in moving {
             let (_, since) = *self.since.entry(group).or_insert((round, now));
+            let placement = &cluster.placements[&group];
+            let newcomers: BTreeSet<NodeId> = placement.wanted.difference(&placement.voters).copied().collect();
+            // The copy is deleted then, and the plan does not repeat it while the node lacks room.
+            let is_full = |node| self.full.get(node).is_some_and(|full| now - since.max(*full) >= FULL_TIMEOUT);
+            if newcomers.iter().any(is_full) {
+                observed.stalled.insert(group);
+            }
             if now - since < MOVE_TIMEOUT {
                 continue;
             }
             observed.stalled.insert(group);
-            let newcomers: BTreeSet<NodeId> = cluster
-                .placements
-                .get(&group)
-                .map(|placement| placement.wanted.difference(&placement.voters).copied().collect())
-                .unwrap_or_default();
             if newcomers.iter().any(|node| !self.avoided.contains_key(node)) {
                 let name = |node| {
                     cluster.members.get(node).map_or_else(|| format!("{node}"), |member| member.name.to_string())
@@ -88,5 +95,16 @@ mod tests {
         cluster.placements.insert(GroupId(1), back);
         assert_eq!(look(&cluster, MOVE_TIMEOUT), (0, nodes(&[4])));
         assert_eq!(look(&cluster, MOVE_TIMEOUT + AVOIDED_FOR), (0, nodes(&[])));
+
+        let again = Placement { wanted: nodes(&[1, 2, 4]), round: 3, ..Placement::of(nodes(&[1, 2, 3])) };
+        cluster.placements.insert(GroupId(1), again);
+        let mut moves = Moves::default();
+        let mut is_given_up = |full: &[u64], rounds: u32| {
+            let mut observed = Observed { full: nodes(full), ..Observed::default() };
+            moves.look(&cluster, &mut observed, begin + FULL_TIMEOUT * rounds);
+            !observed.stalled.is_empty()
+        };
+        let given_up = [is_given_up(&[3], 0), is_given_up(&[3, 4], 1), is_given_up(&[3, 4], 2)];
+        assert_eq!(given_up, [false, false, true], "only a new replica without room ends a move sooner");
     }
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use capabilities::Capability;
 use prost::Message as _;
 use proto::generated::peer::{FoundReply, FoundRequest, Member, Members};
-use replication_core::{config::Founder, environment::Network, log_codec, peers::found_at, raft_types::LogId};
+use replication_core::{config::Founder, environment::Network, log_codec, peers::found_at};
 use sha2::{Digest, Sha256};
 use storage::{GroupState, LogStore};
 use telemetry::BoxFuture;
@@ -125,7 +125,7 @@ pub fn recover_lost_majority(store: &Arc<dyn LogStore>) -> Result<Recovered, Rec
     write_nodes(&**store, ORDER, &BTreeSet::from([recovered.node]))?;
     store.write_node_value(MEMBERS, Members { members: vec![own] }.encode_to_vec().into())?;
     for group in (0..=super::added::shard_count(&**store, record.shards)?).map(GroupId) {
-        let had_data = last_log_id(&store.recover(group)?)?.is_some();
+        let had_data = log_codec::last_log_id(&store.recover(group)?)?.is_some();
         if had_data { recovered.kept.push(group) } else { recovered.emptied.push(group) }
     }
     Ok(recovered)
@@ -182,14 +182,6 @@ fn other_id(id: &[u8]) -> Bytes {
     hash.update(b"recovered");
     hash.update(rand::random::<[u8; 16]>());
     Bytes::copy_from_slice(&hash.finalize()[..16])
-}
-
-/// Returns the last log id that is known of the group: that of an entry, a purge or a checkpoint.
-fn last_log_id(state: &GroupState) -> Result<Option<LogId>, proto::DecodeError> {
-    let last = state.last.as_ref().map(log_codec::record_log_id).transpose()?;
-    let purged = state.last_purged.clone().map(log_codec::log_id_from).transpose()?.flatten();
-    let checkpoint = state.checkpoint.clone().map(log_codec::snapshot_meta).transpose()?;
-    Ok(last.max(purged).max(checkpoint.and_then(|meta| meta.last_log_id)))
 }
 
 #[cfg(test)]

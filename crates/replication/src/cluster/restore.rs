@@ -105,7 +105,7 @@ pub fn into_store(
 }
 
 /// Returns the metadata without the old cluster's nodes. The queues in their memory end, or begin anew on this one.
-fn without_members(
+pub(super) fn without_members(
     metadata: &metadata::Machine,
     generation: u64,
     node: NodeId,

@@ -12,10 +12,8 @@ use replication_core::{
 use tokio::time::Instant;
 
 use super::{Inner, Replication};
-use crate::cluster::founding::FoundingError;
+use crate::cluster::founding::{FoundingError, restored::PEER_POSITIONS};
 
-/// Key of the record in the store.
-const POSITIONS: &str = "peer-positions";
 /// How often the record is written while it changes. It is written at once when a peer is down.
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 
@@ -37,7 +35,7 @@ impl Replication {
 impl Inner {
     /// Reads the record. To be called before the first connection to a peer.
     pub(super) fn restore_positions(&self) -> Result<(), FoundingError> {
-        let Some(record) = self.host.store.read_node_value(POSITIONS)? else { return Ok(()) };
+        let Some(record) = self.host.store.read_node_value(PEER_POSITIONS)? else { return Ok(()) };
         Ok(self.host.peers.history().restore(&self.identity.cluster_id, record)?)
     }
 
@@ -67,7 +65,7 @@ impl Inner {
             return;
         }
         let (store, record) = (Arc::clone(&self.host.store), record.encode_to_vec());
-        let write = move || store.write_node_value(POSITIONS, record.into());
+        let write = move || store.write_node_value(PEER_POSITIONS, record.into());
         if let Ok(Err(error)) = blocking::read(self.host.store.is_in_memory(), write).await {
             tracing::warn!(%error, "cannot save the log positions of the other nodes' replicas");
         }

@@ -138,11 +138,15 @@ impl Joined {
         let listener = config.environment.network.listen(listen).await;
         let listener = listener.map_err(|source| StartError::Listen { address: listen, source })?;
         let founding = Founding::open(&config, &store)?.knowing(&hints.founded).standing_in(&hints.zone);
+        let is_restored = founding.announce_restore(&hints.restored, &store)?;
         let peer_service = Arc::new(PeerService::new(founding));
         let node: Arc<dyn Node> = peer_service.clone();
         let service = Service { local: Arc::clone(&peer_service.local), node };
         peers::start_server(service, listener, &shutdown);
         let identity = peer_service.founding.complete(&store, missing).await?;
+        if is_restored {
+            peer_service.founding.agree_on_restore(&identity, &store, missing).await?;
+        }
         let boot = next_boot(&store, &config.environment.clock).map_err(FoundingError::from)?;
         Ok(Joined { config, zone: hints.zone, hold: hints.hold, identity, boot, store, peer_service, shutdown })
     }

@@ -118,10 +118,6 @@ impl Node for PeerService {
         }
     }
 
-    fn is_short_of_disk(&self) -> bool {
-        self.inner.get().is_some_and(|inner| inner.host.alarms.is_short_of_disk())
-    }
-
     fn found(&self, request: FoundRequest) -> FoundReply {
         self.founding.answer(&request)
     }

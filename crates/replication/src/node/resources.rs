@@ -3,6 +3,8 @@
 #[cfg(feature = "rocks")]
 mod caches;
 #[cfg(feature = "rocks")]
+mod sizes;
+#[cfg(feature = "rocks")]
 mod watch;
 
 use parking_lot::Mutex;
@@ -46,6 +48,8 @@ pub struct Resources {
     purge: Mutex<fn()>,
     /// Free space when the disk was looked at last.
     disk_free: Mutex<Option<u64>>,
+    /// What the store needed then.
+    disk_needed: Mutex<u64>,
 }
 
 impl Resources {
@@ -58,6 +62,7 @@ impl Resources {
             memory_used,
             purge: Mutex::new(|| {}),
             disk_free: Mutex::default(),
+            disk_needed: Mutex::default(),
         }
     }
 
@@ -100,6 +105,11 @@ impl Resources {
     /// Returns the free disk space when it was looked at last. Asks nothing of the disk, which may hang. Unit: bytes.
     pub fn disk_free(&self) -> Option<u64> {
         *self.disk_free.lock()
+    }
+
+    /// Returns the free disk space below which the alarm stands: the limit, and what the store needs. Unit: bytes.
+    pub fn disk_alarm_below(&self) -> u64 {
+        self.limits().disk_free.saturating_add(*self.disk_needed.lock())
     }
 }
 

@@ -153,6 +153,7 @@ impl Inner {
             recovery: Arc::new(Recoverer::new(Arc::clone(&host))),
             disks: Arc::new(DiskService { host: Arc::clone(&host), scrubber }),
             marked_format: Mutex::default(),
+            has_caught_up: false.into(),
             identity,
             host,
         }

@@ -106,7 +106,7 @@ fn a_follower_whose_disk_hangs_holds_up_nobody_and_takes_in_little() {
 }
 
 #[test]
-fn a_follower_whose_disk_is_full_takes_nothing_in_until_there_is_room() {
+fn a_follower_whose_disk_is_full_follows_the_log() {
     let cluster = Cluster::in_memory();
     cluster.settle();
     let group = GroupId(1);
@@ -116,10 +116,26 @@ fn a_follower_whose_disk_is_full_takes_nothing_in_until_there_is_room() {
     node.create(group, node.session(1), QUEUE);
     cluster.gate(victim).set_no_room(true);
     publish(&cluster, other, group, 2, 500);
-    assert_eq!(cluster.node(victim).stats(group, QUEUE).enqueued, 0, "it takes messages in");
+    until("it has the whole log", || cluster.node(victim).stats(group, QUEUE).enqueued == 500);
     assert_eq!(cluster.leader(group), leader, "leadership went elsewhere");
-    cluster.gate(victim).set_no_room(false);
-    until("it has everything", || cluster.node(victim).stats(group, QUEUE).enqueued == 500);
+}
+
+#[test]
+fn a_group_whose_disks_are_all_full_takes_a_purge() {
+    let (cluster, group) = (Cluster::in_memory(), GroupId(1));
+    cluster.settle();
+    create_everywhere(&cluster, 0);
+    publish(&cluster, 0, group, 2, 500);
+    (0..3).for_each(|at| cluster.gate(at).set_no_room(true));
+    let node = cluster.node(0);
+    node.replication.submit(
+        group,
+        node.session(3),
+        1,
+        vec![queue::Command::Purge { queue: QUEUE }],
+        types::Blob::default(),
+    );
+    until("all replicas are empty", || cluster.nodes().all(|node| node.stats(group, QUEUE).ready == 0));
 }
 
 #[test]

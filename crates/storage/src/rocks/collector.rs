@@ -8,7 +8,8 @@
 
 use rocksdb::BottommostLevelCompaction;
 
-use super::{Disk, compactor::compaction};
+use super::{Disk, compactor::compaction, suspicion::Suspicion};
+use crate::Error;
 
 /// Most bytes that one compaction moves, about.
 const STEP_BYTES: u64 = 512 * 1024 * 1024;
@@ -16,13 +17,16 @@ const STEP_BYTES: u64 = 512 * 1024 * 1024;
 const FREE_PARTS: u64 = 4;
 /// Least amount of deleted data for which bodies are moved. Unit: bytes.
 const GARBAGE_BYTES: u64 = 16 * 1024 * 1024;
+/// The same while publishers are blocked for want of space. A sixteenth of the files' size suffices then.
+const URGENT_GARBAGE_BYTES: u64 = 4 * 1024 * 1024;
 /// Largest part of the blob files that compactions look at under load. Unit: thousandths.
 const LARGEST_PART: u16 = 250;
 
 /// Decides which part of the blob files compactions look at.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Collector {
     is_on: bool,
+    suspicion: Suspicion,
     /// The part that RocksDB was told last. Unit: thousandths.
     part: u16,
 }
@@ -39,38 +43,46 @@ pub(super) struct Blobs {
 }
 
 impl Collector {
-    /// Lets compactions move bodies from when more than half is deleted until no more than a quarter is.
-    pub(super) fn look(&mut self, disk: &Disk) {
-        let blobs = disk.blobs();
-        self.is_on = blobs.are_worth_it(self.is_on);
-        self.set(disk, if self.is_on { blobs.part(disk.step()).min(blobs.part(0).max(LARGEST_PART)) } else { 0 });
+    pub(super) fn new(disk: &Disk) -> Self {
+        Collector { is_on: false, suspicion: Suspicion::of(disk), part: 0 }
     }
 
-    /// Moves bodies that are still needed, a step at a time, until at least half of what the files hold is needed, each
-    /// file had its turn, or `goes_on` says no.
-    pub(super) fn collect(&mut self, disk: &Disk, goes_on: impl Fn() -> bool) {
+    /// Lets compactions move bodies from when more than half is deleted until no more than a quarter is.
+    pub(super) fn look(&mut self, disk: &Disk, is_urgent: bool) -> Result<(), Error> {
+        let blobs = disk.blobs();
+        self.is_on = blobs.are_worth_it(self.is_on);
+        if self.suspicion.stands(disk)? {
+            self.set(disk, 0);
+            let is_due = self.is_on || blobs.are_due(is_urgent);
+            return if is_due && disk.make_room_to_tidy()? { self.suspicion.check(disk) } else { Ok(()) };
+        }
+        self.set(disk, if self.is_on { blobs.part(disk.step()).min(blobs.part(0).max(LARGEST_PART)) } else { 0 });
+        Ok(())
+    }
+
+    /// Moves bodies that are still needed, a step at a time, until little of what the files hold is deleted, each file
+    /// had its turn, or `goes_on` says no.
+    pub(super) fn collect(&mut self, disk: &Disk, is_urgent: bool, goes_on: impl Fn() -> bool) -> Result<(), Error> {
         let before = disk.blobs();
         // A step rewrites all table files, too.
         let step = disk.step().max(disk.property(disk.families().body, c"rocksdb.total-sst-files-size"));
         let mut steps = 0;
-        while disk.blobs().are_worth_it(false) && steps <= before.bytes.div_ceil(step) && goes_on() {
+        while disk.blobs().are_due(is_urgent) && steps <= before.bytes.div_ceil(step) && goes_on() {
+            if self.suspicion.stands(disk)? || !disk.make_room_to_tidy()? {
+                break;
+            }
             self.set(disk, disk.blobs().part(step));
-            let mut options = compaction();
-            options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
-            disk.db.compact_range_cf_opt(disk.families().body, None::<&[u8]>, None::<&[u8]>, &options);
+            disk.rewrite_body_tables();
             steps += 1;
         }
-        if steps > 0 {
-            let after = disk.blobs().bytes;
-            if after < before.bytes {
-                tracing::info!(
-                    before_bytes = before.bytes,
-                    after_bytes = after,
-                    "freed disk space of consumed messages"
-                );
-            }
-            self.look(disk);
+        if steps == 0 {
+            return Ok(());
         }
+        let after = disk.blobs().bytes;
+        if after < before.bytes {
+            tracing::info!(before_bytes = before.bytes, after_bytes = after, "freed disk space of consumed messages");
+        }
+        self.look(disk, is_urgent)
     }
 
     fn set(&mut self, disk: &Disk, part: u16) {
@@ -92,6 +104,11 @@ impl Blobs {
         self.garbage >= GARBAGE_BYTES && self.garbage > if was { self.bytes / 4 } else { self.bytes / 2 }
     }
 
+    /// Whether a quiet store moves bodies, or one that is short of space.
+    fn are_due(self, is_urgent: bool) -> bool {
+        self.are_worth_it(false) || (is_urgent && self.garbage >= URGENT_GARBAGE_BYTES.max(self.bytes / 16))
+    }
+
     /// The part of the files that `step` bytes make up, at least one file. Unit: thousandths.
     fn part(self, step: u64) -> u16 {
         let file = 1000_u64.div_ceil(self.files.max(1));
@@ -110,9 +127,16 @@ impl Disk {
         }
     }
 
+    /// Compacts all tables of bodies, also those that have nothing to merge with.
+    pub(super) fn rewrite_body_tables(&self) {
+        let mut options = compaction();
+        options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
+        self.db.compact_range_cf_opt(self.families().body, None::<&[u8]>, None::<&[u8]>, &options);
+    }
+
     /// Most bytes that may be moved at once.
     fn step(&self) -> u64 {
-        (self.free_bytes().unwrap_or(0) / FREE_PARTS).clamp(GARBAGE_BYTES, STEP_BYTES)
+        (self.free_bytes().unwrap_or(0) / FREE_PARTS).clamp(URGENT_GARBAGE_BYTES, STEP_BYTES)
     }
 }
 
@@ -129,6 +153,7 @@ mod tests {
         assert!(blobs(51).are_worth_it(false));
         assert!(blobs(26).are_worth_it(true));
         assert!(!blobs(25).are_worth_it(true));
+        assert_eq!([6, 7].map(|garbage| blobs(garbage).are_due(true)), [false, true]);
         assert!(!Blobs { bytes: 20 << 20, garbage: 15 << 20, files: 1 }.are_worth_it(true), "not worth the trouble");
     }
 

@@ -10,7 +10,7 @@
 
 use std::{
     path::Path,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -34,6 +34,8 @@ const COMPACT_BYTES: u64 = 16 * 1024 * 1024;
 const COMPACT_UNKNOWN_BYTES: u64 = 1024 * 1024 * 1024;
 /// How often the compactor looks for space to free while publishers are blocked for want of it.
 const SHORT_ROUND: Duration = Duration::from_secs(1);
+/// While publishers are blocked, this much is freed however much has to be rewritten for it. Unit: bytes.
+const URGENT_BYTES: u64 = 1024 * 1024;
 /// A family is rewritten when the entries deleted from it are at least a quarter of those that are left: so each
 /// deletion costs four rewritten entries at most.
 const DEAD_PARTS: u64 = 4;
@@ -58,6 +60,8 @@ pub(super) struct Compactor {
     compacted_freed: u64,
     /// Size of the files of bodies that were in use when obsolete files were last deleted. Unit: bytes.
     purged_at_bytes: u64,
+    /// Bytes of bodies that had been deleted or replaced in the last round.
+    looked_freed: u64,
 }
 
 /// What RocksDB reports of a family's files.
@@ -73,9 +77,9 @@ struct Tables {
 impl Compactor {
     pub(super) fn new(disk: Arc<Disk>, watch: Arc<Watch>, end: Receiver<()>, quiet_after: Duration) -> Self {
         Compactor {
+            collector: Collector::new(&disk),
             disk,
             watch,
-            collector: Collector::default(),
             end,
             round: quiet_after,
             seen_bytes: 0,
@@ -84,6 +88,7 @@ impl Compactor {
             looked_dead: 0,
             compacted_freed: 0,
             purged_at_bytes: 0,
+            looked_freed: 0,
         }
     }
 
@@ -96,6 +101,7 @@ impl Compactor {
                 return;
             }
             let tidied = self.tidy_if_due(round);
+            self.disk.ballast.is_lent.store(false, Ordering::Relaxed);
             // An idle store has no write that would meet the error of a compaction.
             let Err(error) = self.disk.check_background().and(tidied) else {
                 reported = None;
@@ -118,7 +124,7 @@ impl Compactor {
             // A compaction would free nothing now, and would not be repeated later.
             return Ok(());
         }
-        self.collector.look(&self.disk);
+        self.collector.look(&self.disk, self.watch.is_short_of_space())?;
         let written = self.disk.wal_bytes();
         let since = written - std::mem::replace(&mut self.seen_bytes, written);
         if is_quiet(since, round) || self.watch.is_short_of_space() { self.tidy(written) } else { Ok(()) }
@@ -129,12 +135,13 @@ impl Compactor {
     }
 
     fn tidy(&mut self, written: u64) -> Result<(), Error> {
-        // A flush that finds no room for what it writes would stop the store.
-        if self.disk.free_bytes()? < self.disk.unflushed_bytes() {
-            return Ok(());
-        }
         let freed = self.watch.freed_bytes();
-        if written - self.flushed_bytes >= FLUSH_BYTES || self.has_died_enough() || self.has_freed_enough(freed) {
+        let is_compaction_due = self.has_freed_enough(freed) || self.is_last_hope(freed);
+        self.looked_freed = freed;
+        if is_compaction_due || written - self.flushed_bytes >= FLUSH_BYTES || self.has_died_enough() {
+            if !self.disk.make_room_to_tidy()? {
+                return Ok(());
+            }
             self.flushed_bytes = written;
             self.disk.flush_all()?;
         }
@@ -142,11 +149,11 @@ impl Compactor {
         for (name, family) in [("rlog", families.log), ("ckpt", families.checkpoint)] {
             let tables = self.disk.tables(family);
             // Both are small beside what they were made for, and hardly anything in them lives for long.
-            if tables.has_tombstones() && tables.bytes >= COMPACT_BYTES {
+            if tables.has_tombstones() && tables.bytes >= COMPACT_BYTES && self.disk.make_room_to_tidy()? {
                 self.disk.compact(name, family, tables);
             }
         }
-        self.tidy_bodies(freed);
+        self.tidy_bodies(freed, is_compaction_due)?;
         self.purge_files()
     }
 
@@ -183,15 +190,19 @@ impl Compactor {
         since >= COMPACT_BYTES && since >= self.disk.tables(self.disk.families().body).bytes / DEAD_PARTS
     }
 
+    /// Whether publishers are blocked, and nothing more is being freed that a compaction could wait for.
+    fn is_last_hope(&self, freed: u64) -> bool {
+        self.watch.is_short_of_space() && freed == self.looked_freed && freed - self.compacted_freed >= URGENT_BYTES
+    }
+
     /// `freed` is the number of bytes that had been deleted or replaced before the last flush.
-    fn tidy_bodies(&mut self, freed: u64) {
+    fn tidy_bodies(&mut self, freed: u64, is_due: bool) -> Result<(), Error> {
         let family = self.disk.families().body;
         let before = self.disk.tables(family);
         let died = self.watch.dead_bodies();
         let dead = self.compacted_dead.map(|counted| died - counted);
-        if self.has_freed_enough(freed)
-            || (before.has_tombstones() && before.is_worth_it(dead, || self.disk.is_empty(family)))
-        {
+        let is_due = is_due || (before.has_tombstones() && before.is_worth_it(dead, || self.disk.is_empty(family)));
+        if is_due && self.disk.make_room_to_tidy()? {
             self.disk.compact("rbody", family, before);
             (self.compacted_dead, self.compacted_freed) = (Some(died), freed);
         }
@@ -202,7 +213,7 @@ impl Compactor {
             let is_quiet = || is_quiet(disk.wal_bytes() - written, begun.elapsed().max(self.round));
             is_open && (watch.is_short_of_space() || is_quiet())
         };
-        self.collector.collect(disk, goes_on);
+        self.collector.collect(disk, watch.is_short_of_space(), goes_on)
     }
 }
 
@@ -226,7 +237,7 @@ impl Tables {
 }
 
 impl Disk {
-    fn flush_all(&self) -> Result<(), Error> {
+    pub(super) fn flush_all(&self) -> Result<(), Error> {
         let mut options = FlushOptions::default();
         options.set_wait(true);
         self.db

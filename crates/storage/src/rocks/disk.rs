@@ -15,7 +15,7 @@ use rocksdb::{
 };
 use types::GroupId;
 
-use super::{chain, classify, mark::SyncMark, space::Sizes};
+use super::{ballast::Ballast, chain, classify, mark::SyncMark, space::Sizes};
 use crate::{
     Error, Fault,
     keys::{self, CurrentCheckpoint, Tag},
@@ -30,8 +30,12 @@ pub(crate) struct Disk {
     pub(super) compaction_bytes: u64,
     /// The number of open views.
     pub(super) views: AtomicUsize,
+    pub(super) ballast: Ballast,
+    /// The number of reads of bodies that have met damage.
+    pub(super) failed_bodies: AtomicU64,
     unsynced: WriteOptions,
-    mark: SyncMark,
+    /// `None` for a database that is only read.
+    mark: Option<SyncMark>,
     /// The number of the last batch that was written. Only one thread writes.
     batches: AtomicU64,
     pub(super) fault: Option<Arc<dyn Fault>>,
@@ -58,7 +62,7 @@ impl Disk {
     pub(super) fn new(
         db: DB,
         options: RocksOptions,
-        mark: SyncMark,
+        mark: Option<SyncMark>,
         sizes: Sizes,
         batches: u64,
         fault: Option<Arc<dyn Fault>>,
@@ -68,8 +72,18 @@ impl Disk {
         // Keys of a group ascend within a batch, so that each insert can start where the last one ended.
         unsynced.set_memtable_insert_hint_per_batch(true);
         let compaction_bytes = u64::try_from(sizes.compaction).expect("a size fits 64 bits");
-        let batches = AtomicU64::new(batches);
-        Disk { db, options, compaction_bytes, views: AtomicUsize::new(0), unsynced, mark, batches, fault }
+        Disk {
+            ballast: Ballast::new(db.path()),
+            db,
+            options,
+            compaction_bytes,
+            views: AtomicUsize::new(0),
+            failed_bodies: AtomicU64::new(0),
+            unsynced,
+            mark,
+            batches: AtomicU64::new(batches),
+            fault,
+        }
     }
 
     pub(crate) fn families(&self) -> Families<'_> {
@@ -109,7 +123,7 @@ impl Disk {
         let written = self.db.latest_sequence_number();
         let batch = self.batches.load(Ordering::Acquire);
         self.db.flush_wal(true).map_err(|e| classify::of_write(SYNC, &e))?;
-        self.mark.note(written, batch).map_err(|e| Error::disk("recording a sync", e))
+        self.mark.iter().try_for_each(|mark| mark.note(written, batch)).map_err(|e| Error::disk("recording a sync", e))
     }
 
     /// Size of what was written to the write-ahead log since the store was opened. Unit: bytes.

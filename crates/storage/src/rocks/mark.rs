@@ -41,15 +41,16 @@ impl SyncMark {
         Ok(SyncMark(file))
     }
 
-    /// Reads the note. One that cannot be read proves nothing, and the next sync replaces it.
-    pub(super) fn read(&self) -> Synced {
-        Synced { sequence: self.record(0), batch: self.record(16) }
+    /// Reads the note in a folder. One that cannot be read proves nothing, and the next sync replaces it.
+    pub(super) fn read(folder: &Path) -> Synced {
+        let record = |offset| Self::record(folder, offset);
+        Synced { sequence: record(0), batch: record(16) }
     }
 
-    fn record(&self, offset: u64) -> Option<u64> {
+    fn record(folder: &Path, offset: u64) -> Option<u64> {
         let mut record = [0; RECORD_BYTES];
-        if let Err(error) = self.0.read_exact_at(&mut record, offset) {
-            if error.kind() != io::ErrorKind::UnexpectedEof {
+        if let Err(error) = File::open(folder.join(NAME)).and_then(|file| file.read_exact_at(&mut record, offset)) {
+            if !matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::NotFound) {
                 tracing::warn!(%error, "cannot read the file SYNCED, lost writes may pass for a torn end of the log");
             }
             return None;
@@ -73,12 +74,12 @@ mod tests {
     fn a_note_is_read_back_and_half_a_note_says_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let mark = SyncMark::open(folder.path()).unwrap();
-        assert_eq!(mark.read(), Synced::default());
+        assert_eq!(SyncMark::read(folder.path()), Synced::default());
         mark.note(77, 5).unwrap();
         let golden = b"M\0\0\0\0\0\0\0LetarouQ\x05\0\0\0\0\0\0\0\x04etarouQ";
         assert_eq!(std::fs::read(folder.path().join(NAME)).unwrap(), golden);
-        assert_eq!(SyncMark::open(folder.path()).unwrap().read(), Synced { sequence: Some(77), batch: Some(5) });
+        assert_eq!(SyncMark::read(folder.path()), Synced { sequence: Some(77), batch: Some(5) });
         mark.0.write_all_at(&[9], 3).unwrap();
-        assert_eq!(mark.read(), Synced { sequence: None, batch: Some(5) });
+        assert_eq!(SyncMark::read(folder.path()), Synced { sequence: None, batch: Some(5) });
     }
 }

@@ -3,9 +3,14 @@
 //! RocksDB deletes the files that it takes for obsolete when it opens a database, and in a damaged one those are the
 //! evidence and the data. So a database is first opened for reading and checked, and a damaged one stays as it is.
 
-use std::{fs, path::Path};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use capabilities::DataFormat;
+use parking_lot::Mutex;
 use rocksdb::{DB, WriteBufferManager};
 use rustix::{
     fs::{FlockOperation, fcntl_lock},
@@ -13,7 +18,9 @@ use rustix::{
 };
 
 use super::{
-    Disk, FlushSize, chain, classify,
+    Disk, FlushSize,
+    ballast::Ballast,
+    chain, classify,
     mark::{SyncMark, Synced},
     space::{self, Sizes},
     tuning,
@@ -21,7 +28,19 @@ use super::{
 use crate::{Error, Options, keys};
 
 const OPEN: &str = "opening the data directory";
+/// What a start writes beside the contents of the write-ahead log, at most. Unit: bytes.
+const START_BYTES: u64 = 8 << 20;
 const FAMILIES: [&str; 5] = [keys::CF_DEFAULT, keys::CF_LOG, keys::CF_BODY, keys::CF_META, keys::CF_CHECKPOINT];
+
+/// How much RocksDB tolerates when it opens a database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tolerance {
+    None,
+    /// Tables that cannot be opened. Nothing is compacted.
+    Tables,
+    /// Also damage in the write-ahead log, behind which it goes on.
+    Gaps,
+}
 
 pub(super) fn open(
     path: &Path,
@@ -30,55 +49,99 @@ pub(super) fn open(
 ) -> Result<(Disk, FlushSize, DataFormat), Error> {
     fs::create_dir_all(path).map_err(|e| Error::disk(OPEN, e))?;
     check_key(path, options, cache)?;
+    open_for_writing(path, options, cache, Tolerance::None)
+}
+
+/// Opens a database that has been checked.
+pub(super) fn open_for_writing(
+    path: &Path,
+    options: &Options,
+    cache: &rocksdb::Cache,
+    tolerance: Tolerance,
+) -> Result<(Disk, FlushSize, DataFormat), Error> {
+    Ballast::remove(path).map_err(|e| Error::disk(OPEN, e))?;
     let sizes = Sizes::new(options, space::disk_bytes(path)?);
     if sizes.memory < options.memory_bytes {
         let (memory_bytes, wanted_bytes) = (sizes.memory, options.memory_bytes);
         tracing::info!(memory_bytes, wanted_bytes, "the disk is small, so the store uses less memory");
     }
     let memtables = WriteBufferManager::new_write_buffer_manager(sizes.memory, false);
-    let rocks = tuning::database(options, &sizes, &memtables);
+    let mut rocks = tuning::database(options, &sizes, &memtables, tolerance);
+    if !has_room_for_log(path)? {
+        rocks = rocks.get_options_from_string("avoid_flush_during_recovery=true").expect("RocksDB knows the option");
+    }
     let mark = SyncMark::open(path).map_err(|e| Error::disk(OPEN, e))?;
-    let db =
-        DB::open_cf_descriptors(&rocks, path, tuning::families(cache, &sizes)).map_err(|e| open_error(path, &e))?;
-    let batches = check_writes(path, &db, mark.read())?;
+    let db = DB::open_cf_descriptors(&rocks, path, tuning::families(cache, &sizes, tolerance));
+    let db = db.map_err(|e| open_error(path, &e))?;
+    let batches = check_writes(path, &db, SyncMark::read(path))?;
     let format = match read_format(path, &db)? {
         Some(format) => format,
         None => write_format(&db, DataFormat::default()).map(|()| DataFormat::default())?,
     };
-    Ok((Disk::new(db, rocks, mark, sizes, batches, options.fault.clone()), FlushSize::new(memtables), format))
+    Ok((Disk::new(db, rocks, Some(mark), sizes, batches, options.fault.clone()), FlushSize::new(memtables), format))
+}
+
+/// Returns whether the write-ahead log can be written to tables, as RocksDB usually does when it opens.
+fn has_room_for_log(path: &Path) -> Result<bool, Error> {
+    let files = fs::read_dir(path).map_err(|e| Error::disk(OPEN, e))?.flatten();
+    let logs = files.filter(|file| file.path().extension().is_some_and(|ending| ending == "log"));
+    let bytes: u64 = logs.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum();
+    let there = rustix::fs::statvfs(path).map_err(|e| Error::disk(OPEN, e))?;
+    Ok(there.f_bavail.saturating_mul(there.f_frsize) > bytes.saturating_add(START_BYTES))
 }
 
 /// Checks the database and its key without changing it.
 pub(crate) fn check_key(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(), Error> {
-    let Some(disk) = open_for_reading(path, options, cache)? else { return Ok(()) };
+    let Some(disk) = open_for_reading(path, options, cache, Tolerance::None)? else { return Ok(()) };
+    check_whole(&disk)?;
     super::Seal::of(&disk, &options.keys).map(drop)
 }
 
-/// Opens the database without changing it, and checks that it has all writes and table files. Returns `None` for a
-/// database that is not completely created yet.
-pub(super) fn open_for_reading(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<Option<Disk>, Error> {
+/// Opens the database without changing it. Returns `None` for a database that is not completely created yet.
+pub(super) fn open_for_reading(
+    path: &Path,
+    options: &Options,
+    cache: &rocksdb::Cache,
+    tolerance: Tolerance,
+) -> Result<Option<Disk>, Error> {
     if is_locked(path) {
         return Err(Error::Locked { path: path.to_path_buf() });
     }
-    let mark = SyncMark::open(path).map_err(|e| Error::disk(OPEN, e))?;
-    let synced = mark.read();
-    let is_in_use = synced != Synced::default() || has_tables(path)?;
+    let is_in_use = SyncMark::read(path) != Synced::default() || has_tables(path)?;
     let sizes = Sizes::new(options, space::disk_bytes(path)?);
-    let rocks = tuning::database(options, &sizes, &WriteBufferManager::new_write_buffer_manager(sizes.memory, false));
+    let memtables = WriteBufferManager::new_write_buffer_manager(sizes.memory, false);
+    let rocks = tuning::database(options, &sizes, &memtables, tolerance);
     if let Some(lacking) = lacking_part(path, &rocks)? {
         // RocksDB would create it, and take the files of the old one for rubbish.
         return if is_in_use { Err(damaged(path, format!("{lacking} is missing"))) } else { Ok(None) };
     }
-    let db = DB::open_cf_descriptors_read_only(&rocks, path, tuning::families(cache, &sizes), false);
+    let db = DB::open_cf_descriptors_read_only(&rocks, path, tuning::families(cache, &sizes, tolerance), false);
     let db = db.map_err(|e| at_start(path, classify::of_read(OPEN, &e)))?;
     read_format(path, &db)?;
-    let batches = check_writes(path, &db, synced)?;
-    check_tables(path, &db)?;
-    Ok(Some(Disk::new(db, rocks, mark, sizes, batches, None)))
+    Ok(Some(Disk::new(db, rocks, None, sizes, 0, None)))
 }
 
-/// Returns whether another process has the database open.
+/// Does as [`open_for_reading`] with a database that has to be complete.
+pub(super) fn open_damaged(path: &Path, options: &Options, tolerance: Tolerance) -> Result<Disk, Error> {
+    let disk = open_for_reading(path, options, &rocksdb::Cache::new_lru_cache(options.cache_bytes), tolerance)?;
+    disk.ok_or_else(|| damaged(path, "it was never complete".to_owned()))
+}
+
+/// Checks that a database has all writes and table files.
+pub(super) fn check_whole(disk: &Disk) -> Result<(), Error> {
+    let path = disk.db.path();
+    check_writes(path, &disk.db, SyncMark::read(path))?;
+    check_tables(path, &disk.db)
+}
+
+/// The folders of the stores that this process has open. RocksDB's lock shows only those of other processes.
+pub(super) static OPEN_HERE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
+/// Returns whether a process has the database open.
 fn is_locked(path: &Path) -> bool {
+    if OPEN_HERE.lock().contains(path) {
+        return true;
+    }
     let Ok(file) = fs::File::options().write(true).open(path.join("LOCK")) else { return false };
     matches!(fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive), Err(Errno::AGAIN | Errno::ACCESS))
 }
@@ -140,7 +203,11 @@ fn check_writes(path: &Path, db: &DB, synced: Synced) -> Result<u64, Error> {
 fn check_tables(path: &Path, db: &DB) -> Result<(), Error> {
     for table in db.live_files().map_err(|e| at_start(path, classify::of_read(OPEN, &e)))? {
         let name = table.name.trim_start_matches('/');
-        let size = fs::metadata(path.join(name)).map_or(0, |file| file.len());
+        let size = match fs::metadata(path.join(name)) {
+            Ok(file) => file.len(),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
+            Err(error) => return Err(at_start(path, classify::of_file(OPEN, &error))),
+        };
         if usize::try_from(size) != Ok(table.size) {
             return Err(damaged(path, format!("its file {name} has {size} bytes instead of {}", table.size)));
         }

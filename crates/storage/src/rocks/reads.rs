@@ -2,7 +2,7 @@
 //!
 //! Scans are bounded on both sides and see one state of the store, and leave the block cache to point reads.
 
-use std::ops::Range;
+use std::{ops::Range, sync::atomic::Ordering};
 
 use bytes::Bytes;
 use rocksdb::{DBRawIterator, ReadOptions};
@@ -149,7 +149,11 @@ impl Disk {
 
     pub(super) fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
         let blob = self.db.get_pinned_cf(self.families().body, keys::entry(group, index));
-        blob.map_err(|e| classify::of_body(group, index, &e))?.map(|blob| unpacked(group, index, &blob)).transpose()
+        let blob = blob.map_err(|e| classify::of_body(group, index, &e));
+        if let Err(Error::Body { .. }) = blob {
+            self.failed_bodies.fetch_add(1, Ordering::Relaxed);
+        }
+        blob?.map(|blob| unpacked(group, index, &blob)).transpose()
     }
 
     pub(super) fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {

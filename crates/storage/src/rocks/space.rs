@@ -2,25 +2,39 @@
 //!
 //! Data in memory is in the write-ahead log, too, and is written to the disk a second time before that log is deleted;
 //! a restart writes it just the same. So publishers have to stop long before the disk is full.
+//!
+//! As the disk fills, first publishers stop, then [all other messages](Space::spare), and then
+//! [what can be put off](crate::LogStore::is_full). The rest is for freeing space, and a [ballast](super::ballast)
+//! keeps it from other programs.
 
 use std::{
+    io,
     path::Path,
+    sync::atomic::Ordering,
     time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
 
 use super::{Disk, RocksStore};
-use crate::{Error, Options, options::MIB};
+use crate::{Error, Options, options::MIB, watch::Watch};
 
 /// Publishers go on for about this long after the disk was looked at: until it is looked at again, all nodes have heard
 /// of it, and what was read from their sockets is written.
 const AHEAD: Duration = Duration::from_millis(500);
 /// Number of times that data is written to the disk before any space is freed: to the log, and to a table or blob file.
 const TIMES_WRITTEN: u64 = 2;
-/// A disk counts as full when less than this is free beside the space for what was taken in. Less than the room that
-/// publishers are made to leave, so that consumers can free some. Unit: bytes.
-const FULL_BYTES: u64 = 16 * 1024 * 1024;
+/// The least room for freeing space, beside the space for what was taken in. Unit: bytes.
+const FLOOR_BYTES_MIN: u64 = 16 << 20;
+/// With less free space than this, the store keeps a ballast and checks the disk before each write. Unit: bytes.
+const TIGHT_BYTES: u64 = 4 << 30;
+/// A write waits unless this much is free beside twice its size. Unit: bytes.
+const WRITE_MARGIN_BYTES: u64 = 1 << 20;
+/// How often a write that waits for space looks again.
+const WRITE_POLL: Duration = Duration::from_millis(50);
+/// With fewer free inodes than this, each stands for [`INODE_BYTES`], so that their lack has the effects of a full disk.
+const FEW_INODES: u64 = 1024;
+const INODE_BYTES: u64 = 1 << 20;
 /// Two looks that are closer to each other than this say nothing about how fast the log grows.
 const PACE_MIN: Duration = Duration::from_millis(50);
 
@@ -31,7 +45,26 @@ pub struct Space {
     pub free: u64,
     /// Space that the store may still need though publishers stop now: for data in memory and on its way there, for
     /// what comes at the current pace until they have stopped, and for what a compaction writes before it frees any.
+    /// The ballast counts towards it, and free space for which there are no inodes is added.
     pub needed: u64,
+    /// Space that the messages which pass a disk alarm may take, such as dead letters.
+    pub spare: u64,
+}
+
+/// The file system's answer. Unit: bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Free {
+    bytes: u64,
+    /// What the store can write: that and the ballast, as far as there are inodes.
+    usable: u64,
+}
+
+impl Free {
+    /// `inodes` is the number of free ones, if the file system has a limit.
+    fn new(bytes: u64, ballast: u64, inodes: Option<u64>) -> Self {
+        let in_files = inodes.filter(|inodes| *inodes < FEW_INODES).map_or(u64::MAX, |inodes| inodes * INODE_BYTES);
+        Free { bytes, usable: bytes.saturating_add(ballast).min(in_files) }
+    }
 }
 
 /// Sizes that follow from the options, and on a small disk from its size. Unit: bytes.
@@ -97,12 +130,23 @@ impl RocksStore {
     /// # Errors
     /// When the file system does not say.
     pub fn space(&self) -> Result<Space, Error> {
-        let free = self.disk.free_bytes()?;
-        let queued = u64::try_from(self.watch.queued_bytes()).unwrap_or(u64::MAX);
-        let taken_in = self.disk.unflushed_bytes().saturating_add(queued.saturating_mul(TIMES_WRITTEN));
-        self.watch.set_full(free < taken_in.saturating_add(FULL_BYTES));
+        let free = self.disk.free()?;
+        let (taken_in, floor) = (self.disk.taken_in(&self.watch), self.disk.floor_bytes());
+        self.watch.set_full(free.usable < taken_in.saturating_add(floor));
+        self.watch.set_tight(free.bytes < TIGHT_BYTES);
+        let spare = free.usable.saturating_sub(taken_in).saturating_sub(floor + self.disk.compaction_bytes / 4);
+        if self.watch.is_tight()
+            && spare > 0
+            && self.can_have_ballast.load(Ordering::Relaxed)
+            && let Err(error) = self.disk.ballast.grow_to(floor)
+            && error.kind() != io::ErrorKind::StorageFull
+        {
+            tracing::warn!(%error, "cannot reserve disk space, so another program can take all of it");
+            self.can_have_ballast.store(false, Ordering::Relaxed);
+        }
         let ahead = self.pace.ahead(self.disk.wal_bytes(), Instant::now()).saturating_mul(TIMES_WRITTEN);
-        Ok(Space { free, needed: taken_in.saturating_add(ahead).saturating_add(self.disk.compaction_bytes) })
+        let needed = taken_in.saturating_add(ahead).saturating_add(self.disk.compaction_bytes);
+        Ok(Space { free: free.bytes, needed: needed.saturating_add(free.bytes).saturating_sub(free.usable), spare })
     }
 
     /// Tells the store whether publishers are blocked for want of disk space. While they are, the store frees what it
@@ -118,11 +162,69 @@ impl Disk {
         self.families().all().iter().map(|family| self.property(family, c"rocksdb.cur-size-all-mem-tables")).sum()
     }
 
+    /// Space for the data that the store has accepted, and has not written to table files yet. Unit: bytes.
+    fn taken_in(&self, watch: &Watch) -> u64 {
+        let queued = u64::try_from(watch.queued_bytes()).unwrap_or(u64::MAX);
+        self.unflushed_bytes().saturating_add(queued.saturating_mul(TIMES_WRITTEN))
+    }
+
+    /// Space that only the freeing of space may use. Unit: bytes.
+    fn floor_bytes(&self) -> u64 {
+        (self.compaction_bytes / 2).max(FLOOR_BYTES_MIN)
+    }
+
     /// Free space, for this process, of the file system that holds the store. Unit: bytes.
     pub(super) fn free_bytes(&self) -> Result<u64, Error> {
+        Ok(self.free()?.bytes)
+    }
+
+    fn free(&self) -> Result<Free, Error> {
         let there = rustix::fs::statvfs(self.db.path()).map_err(|e| Error::disk("reading the free disk space", e))?;
-        let free = there.f_bavail.saturating_mul(there.f_frsize);
-        Ok(self.fault.as_ref().map_or(free, |fault| fault.free_bytes(free)))
+        let bytes = there.f_bavail.saturating_mul(there.f_frsize);
+        let bytes = self.fault.as_ref().map_or(bytes, |fault| fault.free_bytes(bytes));
+        Ok(Free::new(bytes, self.ballast.bytes(), (there.f_files > 0).then_some(there.f_favail)))
+    }
+
+    /// Releases as much of the ballast as is lacking of this much free space. Returns the free space then. Unit: bytes.
+    fn make_room(&self, bytes: u64) -> Result<u64, Error> {
+        let free = self.free_bytes()?;
+        if free >= bytes || self.ballast.bytes() == 0 {
+            return Ok(free);
+        }
+        self.ballast.release(bytes - free).map_err(|e| Error::disk("releasing reserved disk space", e))?;
+        self.free_bytes()
+    }
+
+    /// Makes room for a flush and a compaction. Returns whether at least the flush fits, which would stop the store
+    /// otherwise.
+    pub(super) fn make_room_to_tidy(&self) -> Result<bool, Error> {
+        self.ballast.is_lent.store(true, Ordering::Relaxed);
+        let unflushed = self.unflushed_bytes();
+        self.make_room(unflushed + self.floor_bytes())?;
+        Ok(self.free()?.usable >= unflushed + WRITE_MARGIN_BYTES)
+    }
+
+    /// Waits until a batch of this size fits on the disk. A write that fails stops the store, while one that waits only
+    /// makes the disk look stalled.
+    pub(crate) fn await_room(&self, batch_bytes: usize, watch: &Watch) -> Result<(), Error> {
+        if !watch.is_tight() {
+            return Ok(());
+        }
+        let written = u64::try_from(batch_bytes).unwrap_or(u64::MAX).saturating_mul(TIMES_WRITTEN);
+        let needed = written.saturating_add(WRITE_MARGIN_BYTES);
+        let free = self.free()?;
+        if free.bytes >= needed.saturating_add(self.compaction_bytes.saturating_mul(2)) {
+            return Ok(());
+        }
+        // A fast writer passes the floor between two calls of `space`.
+        if free.usable < self.taken_in(watch).saturating_add(self.floor_bytes()) {
+            watch.set_full(true);
+        }
+        // The batch may start a flush.
+        while self.make_room(needed.saturating_add(self.unflushed_bytes()))? < needed && !watch.is_closing() {
+            std::thread::sleep(WRITE_POLL);
+        }
+        Ok(())
     }
 }
 
@@ -155,6 +257,12 @@ mod tests {
         assert_eq!(sizes(256, GIB), [64, 128, 64]);
         assert_eq!(sizes(256, GIB / 4), [32, 32, 32]);
         assert_eq!(sizes(256, 0), [32, 32, 32]);
+    }
+
+    #[test]
+    fn the_ballast_is_usable_and_space_without_inodes_is_not() {
+        let usable = |inodes| Free::new(GIB, 7, inodes).usable;
+        assert_eq!([None, Some(FEW_INODES), Some(10), Some(0)].map(usable), [GIB + 7, GIB + 7, 10 << 20, 0]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! [`LogStore`] on RocksDB: changes go to the writer, reads to the disk.
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use capabilities::DataFormat;
@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl RocksStore {
-    fn unseal<'a>(&self, group: GroupId, values: impl Iterator<Item = &'a mut Bytes>) -> Result<(), Error> {
+    pub(super) fn unseal<'a>(&self, group: GroupId, values: impl Iterator<Item = &'a mut Bytes>) -> Result<(), Error> {
         let Some(seal) = self.seal.as_ref().filter(|_| group == GroupId::META) else { return Ok(()) };
         for value in values {
             *value = self.checked(seal.decrypt(value))?;
@@ -34,7 +34,7 @@ impl LogStore for RocksStore {
 
     fn recover(&self, group: GroupId) -> Result<GroupState, Error> {
         let recovered = self.checked(self.disk.recover(group));
-        if let Err(Error::Missing { .. }) = &recovered {
+        if let (Err(Error::Missing { .. }), Some(_)) = (&recovered, &self.operations) {
             // Later an entry may be purged while it is read; not now.
             self.watch.fail(Error::Damaged { group, what: "an entry of the log is missing" });
         }
@@ -90,6 +90,10 @@ impl LogStore for RocksStore {
             *format = to;
         }
         Ok(())
+    }
+
+    fn set_aside_stores(&self) -> Vec<Arc<dyn LogStore>> {
+        self.open_set_aside()
     }
 
     fn evict_caches(&self) {

@@ -8,7 +8,7 @@ use rocksdb::{
     Options as RocksOptions, WriteBufferManager, statistics::StatsLevel,
 };
 
-use super::space::Sizes;
+use super::{open::Tolerance, space::Sizes};
 use crate::{
     Options, keys,
     options::{KIB, MIB},
@@ -22,9 +22,16 @@ const SHARES: usize = 32;
 /// Number of files in level 0 at which the small families are compacted. Each flush adds one, however small.
 const SMALL_FILES: i32 = 12;
 
-pub(super) fn database(options: &Options, sizes: &Sizes, memtables: &WriteBufferManager) -> RocksOptions {
+pub(super) fn database(
+    options: &Options,
+    sizes: &Sizes,
+    memtables: &WriteBufferManager,
+    tolerance: Tolerance,
+) -> RocksOptions {
     // Preallocated space is freed when a log file is closed, which happens inside a sync. The option has no setter.
     let db = RocksOptions::default().get_options_from_string("allow_fallocate=false");
+    // A table with [blank](super::blank) blocks has fewer records than it says.
+    let db = db.and_then(|mut db| db.get_options_from_string("compaction_verify_record_count=false"));
     let mut db = db.expect("RocksDB knows the option");
     db.create_if_missing(true);
     db.create_missing_column_families(true);
@@ -57,19 +64,32 @@ pub(super) fn database(options: &Options, sizes: &Sizes, memtables: &WriteBuffer
     db.set_keep_log_file_num(4);
     db.enable_statistics();
     db.set_statistics_level(StatsLevel::ExceptHistogramOrTimers);
+    if tolerance != Tolerance::None {
+        db.set_paranoid_checks(false);
+        // A rebuild shares its logs with the damaged store.
+        db.set_recycle_log_file_num(0);
+    }
+    if tolerance == Tolerance::Gaps {
+        db.set_wal_recovery_mode(DBRecoveryMode::SkipAnyCorruptedRecord);
+    }
     db
 }
 
-pub(super) fn families(cache: &Cache, sizes: &Sizes) -> Vec<ColumnFamilyDescriptor> {
+pub(super) fn families(cache: &Cache, sizes: &Sizes, tolerance: Tolerance) -> Vec<ColumnFamilyDescriptor> {
     let share = sizes.memory / usize::from(MEMTABLES) / SHARES;
-    vec![
+    let families = [
         // Each batch adds some 100 bytes here, and a full memtable has all families flushed.
-        ColumnFamilyDescriptor::new(keys::CF_DEFAULT, family(cache, 2 * share)),
-        ColumnFamilyDescriptor::new(keys::CF_LOG, queue_family(cache, 4 * share, sizes)),
-        ColumnFamilyDescriptor::new(keys::CF_BODY, body_family(cache, 24 * share, sizes)),
-        ColumnFamilyDescriptor::new(keys::CF_META, family(cache, share)),
-        ColumnFamilyDescriptor::new(keys::CF_CHECKPOINT, checkpoint_family(cache, 3 * share)),
-    ]
+        (keys::CF_DEFAULT, family(cache, 2 * share)),
+        (keys::CF_LOG, queue_family(cache, 4 * share, sizes)),
+        (keys::CF_BODY, body_family(cache, 24 * share, sizes)),
+        (keys::CF_META, family(cache, share)),
+        (keys::CF_CHECKPOINT, checkpoint_family(cache, 3 * share)),
+    ];
+    let describe = |(name, mut options): (&str, RocksOptions)| {
+        options.set_disable_auto_compactions(tolerance != Tolerance::None);
+        ColumnFamilyDescriptor::new(name, options)
+    };
+    families.map(describe).into()
 }
 
 fn table(cache: &Cache) -> BlockBasedOptions {

@@ -11,10 +11,13 @@ use std::{
 };
 
 use capabilities::DataFormat;
-use storage::{Checkpoint, Error, LogStore, RocksStore, damage};
+use storage::{
+    Checkpoint, Error, LogStore, RocksStore,
+    damage::{self, Finding},
+};
 use types::GroupId;
 
-use crate::support::{append, barrier, open, options, record, records, wait};
+use crate::support::{append, barrier, open, options, record, records, until, wait};
 
 const A: GroupId = GroupId(1);
 
@@ -293,4 +296,74 @@ fn a_store_with_a_damaged_log_is_not_rebuilt() {
     assert!(damage::rebuild(data.path(), &options(), &|_, _| None).unwrap_err().is_damage());
     assert!(contents(&folder) == before);
     assert_eq!(fs::read_dir(data.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn a_store_is_judged_by_what_it_is_at_the_next_start() {
+    let data = tempfile::tempdir().unwrap();
+    let folder = damage::store(data.path());
+    flushed(&folder, 3000);
+    let table = table_of(&folder, "rbody");
+    let note = format!("IO error: While pread: {}: Input/output error\n", table.display());
+    let reexamine = || {
+        fs::write(data.path().join("DAMAGED"), &note).unwrap();
+        let finding = damage::reexamine(&damage::refuse_known(data.path()).unwrap_err(), &options()).unwrap();
+        (finding, damage::refuse_known(data.path()).is_ok())
+    };
+    for _ in 0..2 {
+        assert!(matches!(reexamine(), (Finding::Sound, true)), "the error has passed");
+    }
+    flip(&table, 1, 2);
+    assert!(matches!(reexamine(), (Finding::DamagedTables(_), false)));
+    flip(&table_of(&folder, "rlog"), 1, 100);
+    assert!(matches!(reexamine(), (Finding::Unusable(_), false)));
+}
+
+#[test]
+fn a_store_that_was_set_aside_can_be_read_and_is_not_changed() {
+    let data = tempfile::tempdir().unwrap();
+    let folder = damage::store(data.path());
+    flushed(&folder, 10_000);
+    let kept = damage::set_aside(data.path(), true).unwrap();
+    let before = contents(&kept);
+    let old = open(&folder).set_aside_stores().pop().unwrap();
+    assert_eq!(old.read_blob(A, 7).unwrap(), Some(record(7, 10_000).blob));
+    assert!(wait(|done| old.append(A, records(50..51, 10), done)).is_err());
+    assert!(contents(&kept) == before);
+}
+
+#[test]
+fn salvage_reads_the_entries_on_both_sides_of_a_damaged_block() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path());
+    (1..200).for_each(|index| append(&*store, A, records(index..index + 1, 1000)));
+    drop(store);
+    let log = files(folder.path(), "log").pop().unwrap();
+    fs::OpenOptions::new().write(true).open(log).unwrap().write_all_at(b"harm", 70_000).unwrap();
+    let store = RocksStore::open_for_salvage(folder.path(), options()).unwrap();
+    let indexes: Vec<u64> = store.readable_heads(A, 0).iter().map(|record| record.index).collect();
+    assert_eq!((indexes.first(), indexes.last()), (Some(&1), Some(&199)));
+    assert!((166..199).contains(&indexes.len()), "one block of 32 KiB is lost: {indexes:?}");
+    assert!(store.check_whole().is_err());
+}
+
+#[test]
+fn a_rebuild_writes_no_blob_file_again_and_its_table_can_be_compacted() {
+    let data = tempfile::tempdir().unwrap();
+    let folder = damage::store(data.path());
+    let store = open(&folder);
+    append(&*store, A, records(1..50, 3000));
+    append(&*store, A, records(50..100, 100_000));
+    drop(store);
+    drop(open(&folder));
+    flip(&table_of(&folder, "rbody"), 1, 2);
+    let blobs = files(&folder, "blob");
+    let left_out = damage::rebuild(data.path(), &options(), &|_, _| None).unwrap();
+    assert!((1..=11).contains(&left_out), "one block: {left_out}");
+    let (store, blanked) = (open(&folder), table_of(&folder, "rbody"));
+    until("the table is compacted", || !blanked.exists());
+    assert_eq!(files(&folder, "blob"), blobs);
+    assert_eq!(unreadable(&store).len(), usize::try_from(left_out).unwrap());
+    assert!(store.read_log(A, 50..100, usize::MAX).unwrap() == records(50..100, 100_000));
+    append(&*store, A, records(100..101, 10));
 }

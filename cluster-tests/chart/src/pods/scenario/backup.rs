@@ -1,13 +1,17 @@
 //! The chart's values for backups.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, process::Command, thread, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::json;
+use xtask::shell;
 
 use super::{PATIENCE, Stage};
+use crate::pods::stage::CONTAINER;
 
+/// Long enough for each node to save what the others have reported since their snapshots.
+const SNAPSHOTS_APART: Duration = Duration::from_secs(12);
 const BACKUP: &[u8] = include_bytes!("../../../../links/format-1.backup");
 /// The name of a stored offset in it.
 const CONTENT: &[u8] = b"reader";
@@ -33,6 +37,41 @@ pub(super) fn with_encryption(stage: &mut Stage) -> Result<()> {
     let taken = replace(stage, ENCRYPTED, &["--set", &values, "--set-json", &format!("extraObjects=[{secret}]")])?;
     ensure!(taken.to_string_lossy().ends_with(".backup.zst.age"), "the new backup is {}", taken.display());
     ensure!(fs::read(taken)?.starts_with(b"age-encryption.org/v1"), "the new backup is not encrypted");
+    Ok(())
+}
+
+/// Copies the volumes one after the other under load, and later starts all pods from those copies.
+pub(super) fn from_snapshots(stage: &mut Stage) -> Result<()> {
+    stage.install(&[])?;
+    stage.settle(3, PATIENCE)?;
+    stage.start_load()?;
+    stage.begin("snapshots", None)?;
+    let pods = stage.cluster.pods();
+    for pod in &pods {
+        let volume = stage.cluster.volume(pod.name());
+        pod.signal(CONTAINER, "STOP")?;
+        shell::quiet(Command::new("cp").arg("-a").arg(&volume).arg(volume.with_extension("snapshot")))?;
+        pod.signal(CONTAINER, "CONT")?;
+        thread::sleep(SNAPSHOTS_APART);
+    }
+    stage.finish()?;
+    for pod in &pods {
+        let volume = stage.cluster.volume(pod.name());
+        pod.signal(CONTAINER, "STOP")?;
+        fs::rename(&volume, volume.with_extension("gone"))?;
+        fs::rename(volume.with_extension("snapshot"), &volume)?;
+    }
+    stage.install(&["--set", "config.cluster.restored=monday"])?;
+    pods.iter().for_each(|pod| pod.stop(Some(Duration::ZERO)));
+    stage.settle(3, 2 * PATIENCE)?;
+    for pod in stage.cluster.pods() {
+        let log = fs::read_to_string(pod.log(CONTAINER))?;
+        ensure!(
+            log.contains("latest of the restored volumes") && !log.contains("old copy"),
+            "{} is not restored",
+            pod.name()
+        );
+    }
     Ok(())
 }
 

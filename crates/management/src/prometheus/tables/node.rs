@@ -84,7 +84,7 @@ pub(crate) const LIMITS: Family<Node> = Family {
         gauge(
             "rabbitmq_disk_space_available_limit_bytes",
             "Free disk space below which publishers are blocked",
-            |node| Whole(node.disk_free_limit),
+            |node| Whole(node.disk_alarm_below),
         ),
         gauge("rabbitmq_erlang_uptime_seconds", "Time since the node started", |node| Part(node.uptime.as_secs_f64())),
     ],
@@ -154,9 +154,11 @@ pub(crate) const OWN: Family<Node> = Family {
         gauge("quorate_memory_limit_bytes", "Memory use above which publishers are blocked", |node| {
             known(node.memory_limit)
         }),
-        gauge("quorate_disk_free_limit_bytes", "Free disk space below which publishers are blocked", |n| {
-            Whole(n.disk_free_limit)
-        }),
+        gauge(
+            "quorate_disk_free_limit_bytes",
+            "Configured free disk space; publishers are blocked below its sum with quorate_storage_disk_needed_bytes",
+            |n| Whole(n.disk_free_limit),
+        ),
         gauge("quorate_open_files", "Open file descriptors, including sockets", |node| known(node.process.open_files)),
         gauge("quorate_open_files_max", "Limit on open file descriptors", |node| known(node.process.open_files_max)),
         gauge("quorate_uptime_seconds", "Time since the node started", |node| Part(node.uptime.as_secs_f64())),

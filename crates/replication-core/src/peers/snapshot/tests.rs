@@ -71,9 +71,9 @@ impl Port for Group {
         self.checked.lock().extend(indexes);
     }
 
-    fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()> {
+    fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<Intake> {
         self.blobs.lock().extend(blobs);
-        Box::pin(async {})
+        Box::pin(async { Intake::Stored })
     }
 }
 
@@ -124,7 +124,7 @@ async fn sent_from(kept_below: u64, damage: Option<BlobDamage>) -> Vec<Received>
 async fn take(parts: Vec<Received>, group: &Arc<Group>) -> Result<Vote, Status> {
     let mut parts = stream::iter(parts);
     let start = start(&mut parts).await?;
-    receive(start, parts, group.clone(), || false).await
+    receive(start, parts, group.clone()).await
 }
 
 #[tokio::test]

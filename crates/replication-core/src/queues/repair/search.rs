@@ -45,6 +45,7 @@ enum Answer {
 }
 
 /// What this replica needs of an entry.
+#[derive(Clone)]
 pub(super) struct Wanted {
     pub needed: LiveSlots,
     /// A leader whose log has the entry. If that leader has proposed a copy's entry, it is the same one.

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use proto::generated::peer::{BodiesReply, BodyCopy, body_copy::State};
 use sha2::{Digest, Sha256};
+use tokio::time::Instant;
 use types::Blob;
 
 use super::ENTRIES_MAX;
@@ -44,6 +45,7 @@ fn copy_of(group: &Group<ShardMachine>, index: u64) -> BodyCopy {
         Body::Consumed => without_blob(State::Consumed),
         // A first read may fail for a passing reason, which the repair task finds out.
         Body::Awaited if !group.bodies.faults().is_verified(index) => without_blob(State::Unspecified),
+        Body::Awaited if group.bodies.faults().may_return(index, Instant::now()) => without_blob(State::Unspecified),
         Body::Awaited | Body::Lost => without_blob(State::Missing),
     }
 }

@@ -70,7 +70,7 @@ struct World {
 impl World {
     fn new() -> Self {
         let ends = Arc::new(Ends::default());
-        let router = Arc::new(Router::new(NODE, 1, ends.clone(), ends.clone(), ends.clone()));
+        let router = Arc::new(Router::new(NODE, 1, ends.clone(), ends.clone(), ends.clone(), Arc::default()));
         let mut world =
             World { router, ends, meta: metadata::Machine::new(), groups: BTreeMap::new(), records: BTreeMap::new() };
         let (vhost, now) = (ShortStr::from_static("/"), Timestamp(0));

@@ -11,27 +11,64 @@ use openraft::{
     type_config::alias::SnapshotOf,
 };
 use tokio_stream::wrappers::ReceiverStream;
-use types::NodeId;
+use types::{Blob, NodeId};
 
 use super::{Group, PAUSE, STORE_QUEUED_MAX, highest_position};
 use crate::{
     api::BoxFuture,
     machine::Machine,
-    peers::{Port, history::Position, server::VoteKind},
-    raft_types::{C, SnapshotData, Vote},
+    peers::{
+        Port,
+        history::Position,
+        room::COPY_ROOM_MIN,
+        server::{Intake, VoteKind},
+    },
+    raft_types::{C, Payload, SnapshotData, Vote},
 };
 
 /// A follower takes in nothing more when its disk has synced nothing for this long, beyond what its recent syncs took.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
 impl<M: Machine> Group<M> {
-    /// Returns whether entries may be taken in. A disk that hangs takes none, since they would wait in memory. Nor does a full
-    /// one, which would stop the node: this replica is behind then, and the others go on.
+    /// Returns whether entries may be taken in. A disk that hangs takes none, since they would wait in memory.
     fn accepts_entries(&self) -> bool {
         let waited = Duration::from_millis(self.store.stalled_ms());
         let hangs = waited > STALLED_AFTER
             && (self.health.is_stalled() || waited > STALLED_AFTER + self.health.delays.sync.read());
-        !hangs && self.store.queued_bytes() <= STORE_QUEUED_MAX && !self.store.is_full()
+        !hangs && self.store.queued_bytes() <= STORE_QUEUED_MAX
+    }
+
+    /// Returns what becomes of the bodies of committed entries, which a majority has without this replica.
+    fn intake(&self) -> Intake {
+        let lacks_room = self.health.disk.lock().room.is_some_and(|room| room < COPY_ROOM_MIN);
+        if lacks_room && !self.voters().contains(&self.node) {
+            Intake::Refused
+        } else if self.store.is_full() {
+            Intake::Skipped
+        } else {
+            Intake::Stored
+        }
+    }
+
+    /// Returns whether a request may be appended now, and takes out the bodies that do not fit. The repair fetches those
+    /// that are not consumed when there is space again.
+    fn admits(&self, request: &mut AppendEntriesRequest<C>) -> bool {
+        if !self.accepts_entries() {
+            return false;
+        }
+        let committed = request.leader_commit.map(|id| id.index);
+        for entry in request.entries.iter_mut().filter(|entry| Some(entry.log_id.index) <= committed) {
+            if let Payload::Normal(batch) = &mut entry.payload
+                && batch.blob.slot_count() > 0
+            {
+                match self.intake() {
+                    Intake::Stored => break,
+                    Intake::Skipped => batch.blob = Blob::default(),
+                    Intake::Refused => return false,
+                }
+            }
+        }
+        true
     }
 
     /// Answers a heartbeat without waiting for the disk. The answer only says that this replica has voted for no later leader.
@@ -45,7 +82,7 @@ impl<M: Machine> Group<M> {
             self.history.compare(self.id, NodeId(leader.leader_id.node_id), reported, found);
         }
         // A replica that can write nothing must not count towards the leader's majority.
-        if self.history.is_reverted() || self.health.is_stalled() || self.store.is_full() || self.failure().is_some() {
+        if self.history.is_reverted() || self.health.is_stalled() || self.failure().is_some() {
             return None;
         }
         if !is_current || !request.entries.is_empty() {
@@ -76,10 +113,10 @@ impl<M: Machine> Port for Group<M> {
     ) -> Pin<Box<dyn Stream<Item = Option<AppendResult<C>>> + Send>> {
         // A stream must not keep a replica that is deleted.
         let group = Arc::downgrade(&self);
-        let admit = move |request: AppendEntriesRequest<C>| {
+        let admit = move |mut request: AppendEntriesRequest<C>| {
             let group = group.clone();
             async move {
-                while !group.upgrade()?.accepts_entries() {
+                while !group.upgrade()?.admits(&mut request) {
                     tokio::time::sleep(PAUSE).await;
                 }
                 let group = group.upgrade().filter(|group| !group.history.is_reverted())?;
@@ -149,13 +186,17 @@ impl<M: Machine> Port for Group<M> {
         self.bodies.installed_snapshot(unsent);
     }
 
-    fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()> {
+    fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<Intake> {
         let (store, group) = (Arc::clone(&self.store), self.id);
+        let intake = if blobs.is_empty() { Intake::Stored } else { self.intake() };
         Box::pin(async move {
             while store.queued_bytes() > STORE_QUEUED_MAX {
                 tokio::time::sleep(PAUSE).await;
             }
-            store.put_blobs(group, blobs);
+            if intake == Intake::Stored {
+                store.put_blobs(group, blobs);
+            }
+            intake
         })
     }
 }

@@ -97,7 +97,7 @@ impl<'a> Copier<'a> {
         let Host { members, health, .. } = &*self.mover.host;
         let needed: u64 = runs.iter().map(|run| run.bytes + u64::from(run.count) * RECORD_BYTES).sum();
         for node in members.placement(self.to).unwrap_or_default().holders {
-            if let Some(room) = health.disk_room_of(self.mover.host.node, node).filter(|room| *room < needed) {
+            if let Some(room) = health.disk_of(self.mover.host.node, node).room.filter(|room| *room < needed) {
                 return Err(format!(
                     "the copy needs {} MiB, but node {} has room for {}: consume messages, or enlarge its disk",
                     needed.div_ceil(1 << 20),

@@ -13,7 +13,7 @@ use storage::{RocksStore, Space};
 use telemetry::Shutdown;
 use tokio::task::JoinHandle;
 
-use super::{LimitBytes, Resources, caches};
+use super::{LimitBytes, Resources, caches, sizes};
 use crate::node::Replication;
 
 /// How often the disk is looked at: a fast disk fills half a gigabyte in a second.
@@ -73,6 +73,25 @@ impl Replication {
         metrics::caches(entries.used() + store.cache_bytes(), budget);
     }
 
+    fn report_space(&self, resources: &Resources, space: Space, limit: u64) {
+        *resources.disk_free.lock() = Some(space.free);
+        *resources.disk_needed.lock() = space.needed;
+        let mut disk = self.0.host.health.disk.lock();
+        disk.room = Some(space.free.saturating_sub(space.needed).saturating_sub(limit));
+        disk.spare = Some(space.spare);
+    }
+
+    fn report_sizes(&self, store: Arc<RocksStore>) -> JoinHandle<()> {
+        let host = Arc::clone(&self.0.host);
+        tokio::task::spawn_blocking(move || match store.disk_bytes() {
+            Ok(bytes) => {
+                let replicas = sizes::of_replicas(&host, bytes);
+                host.health.disk.lock().replicas = replicas;
+            }
+            Err(error) => tracing::warn!(%error, "cannot read the size of the store"),
+        })
+    }
+
     /// Watches memory and the disk of the store until the node stops. While a limit is exceeded, an alarm of this node
     /// stands.
     pub async fn watch_resources(self, store: Arc<RocksStore>, resources: Arc<Resources>, shutdown: Shutdown) {
@@ -83,11 +102,14 @@ impl Replication {
         let mut memory_seen: Option<Instant> = None;
         let mut limit = LimitBytes::default();
         let mut expired_at = Instant::now();
+        let mut sizing: Option<JoinHandle<()>> = None;
         loop {
             let before = alarms;
             if expired_at.elapsed() >= CACHE_PERIOD {
                 expired_at = Instant::now();
                 self.0.host.caches.expire();
+                sizing.take_if(|task| task.is_finished());
+                sizing.get_or_insert_with(|| self.report_sizes(Arc::clone(&store)));
             }
             if resources.limits() != limit {
                 limit = resources.limits();
@@ -104,9 +126,7 @@ impl Replication {
                 && let Some(space) = asking.space().await
             {
                 last_space = space;
-                *resources.disk_free.lock() = Some(space.free);
-                *self.0.host.health.disk_room.lock() =
-                    Some(space.free.saturating_sub(space.needed).saturating_sub(limit.disk_free));
+                self.report_space(&resources, space, limit.disk_free);
                 alarms.disk = is_low(space, limit.disk_free, low_since);
             }
             if is_due {
@@ -121,6 +141,8 @@ impl Replication {
             }
             if alarms != before {
                 low_since = if alarms.disk { low_since.or_else(|| Some(Instant::now())) } else { None };
+                // The peers need the spare space by the time that they hear of the alarm.
+                self.0.host.health.tell(&self.0.host.peers);
                 self.set_local_alarm(AlarmKind::Memory, alarms.memory);
                 self.set_local_alarm(AlarmKind::Disk, alarms.disk);
                 store.set_short_of_space(alarms.disk);
@@ -146,7 +168,7 @@ mod tests {
 
     #[test]
     fn the_disk_is_low_when_what_operators_want_free_is_not_free_beside_what_the_store_needs() {
-        let space = |free| Space { free, needed: 300 };
+        let space = |free| Space { free, needed: 300, spare: 0 };
         assert!(is_low(space(349), 50, None) && !is_low(space(350), 50, None));
         assert!(is_low(space(u64::MAX - 1), u64::MAX, None));
         assert!(is_low(space(1000), 50, Some(Instant::now())), "it does not come and go");
