@@ -74,7 +74,12 @@ pub(crate) async fn recover(
     let recovery = Recovery { config, cluster: server::replication_config(config, certificates), waits_for };
     if let Err(damage) = damage::refuse_known(dir) {
         let is_new = recovery.repair().await.map_err(|why| {
-            anyhow::anyhow!("this node cannot recover by itself, and keeps its store: {why:#}. The damage: {damage}")
+            let mut text =
+                format!("this node cannot recover by itself, and keeps its store: {why:#}. The damage: {damage}");
+            if !config.cluster.restored.is_empty() {
+                text += ". Nodes that wait for this one because of cluster.restored go on once its store is set aside";
+            }
+            anyhow::anyhow!(text)
         })?;
         if is_new {
             rejoin::forget_old_copy(dir)?;

@@ -174,7 +174,6 @@ pub fn reexamine(known: &KnownDamage, options: &Options) -> Result<Finding, Erro
     } else if !may_pass(what) {
         // Records may be readable and yet contradict each other, which only their use shows.
         if fs::read_to_string(&cleared).is_ok_and(|earlier| earlier == *what) {
-            remove_note(&cleared).map_err(failed)?;
             return Ok(Finding::Unusable(Error::StoreDamaged { path: store, what: format!("twice, {what}") }));
         }
         write_note(&cleared, what).map_err(failed)?;
@@ -313,7 +312,9 @@ pub fn set_aside(data_dir: &Path, anyway: bool) -> Result<PathBuf, SetAsideError
     }
     let to = Ballast::remove(&from).and_then(|()| free_name(data_dir, &from));
     let to = to.and_then(|to| rename(&from, &to).map(|()| to)).map_err(|error| SetAsideError::Move(from, error))?;
-    remove_note(&note).map_err(|error| SetAsideError::RemoveNote(note, error))?;
+    for note in [data_dir.join(CLEARED), note] {
+        remove_note(&note).map_err(|error| SetAsideError::RemoveNote(note, error))?;
+    }
     Ok(to)
 }
 

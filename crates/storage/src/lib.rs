@@ -48,6 +48,6 @@ pub use error::{DiskError, Error, may_pass};
 #[cfg(feature = "rocks")]
 pub use options::{Fault, OnFatal, Options};
 #[cfg(feature = "rocks")]
-pub use rocks::{RocksStore, Space, StorageStatistics};
+pub use rocks::{ReadableHeads, RocksStore, Space, StorageStatistics};
 #[cfg(feature = "rocks")]
 pub use seal_keys::SealKeys;

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, OpenOptions},
     io::{BufWriter, Write},
-    os::unix::fs::OpenOptionsExt,
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::PathBuf,
     sync::Arc,
 };
@@ -34,7 +34,7 @@ impl Args {
         let store = self.open()?;
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&self.file);
         let file = file.with_context(|| format!("cannot create {}", self.file.display()))?;
-        let report = write(&store, file).inspect_err(|_| drop(fs::remove_file(&self.file)))?;
+        let report = self.write(&store, file).inspect_err(|_| drop(fs::remove_file(&self.file)))?;
         let mut missing = missing(&report);
         if let Err(error) = store.check_whole() {
             missing.insert(0, format!("Some writes or files, possibly the last messages: {}", error.with_cause()));
@@ -57,18 +57,42 @@ impl Args {
     fn open(&self) -> Result<Arc<RocksStore>> {
         let path = Some(damage::store(&self.store)).filter(|path| path.is_dir()).unwrap_or_else(|| self.store.clone());
         ensure!(path.join("CURRENT").exists(), "{} is neither a data directory nor a store", self.store.display());
+        RocksStore::open_for_salvage(&path, self.options()?)
+            .with_context(|| format!("cannot read the store in {}", path.display()))
+    }
+
+    fn options(&self) -> Result<storage::Options> {
         // The operation that fails reports it.
         let mut options = storage::Options::new(Arc::new(|_: &storage::Error| {}));
         options.keys = config::read_seal_keys(&self.key_file.clone().unwrap_or_default())?;
-        RocksStore::open_for_salvage(&path, options)
-            .with_context(|| format!("cannot read the store in {}", path.display()))
+        Ok(options)
+    }
+
+    fn write(&self, store: &RocksStore, file: fs::File) -> Result<Report> {
+        let mut scratch = self.file.clone().into_os_string();
+        scratch.push(".tables");
+        let created = fs::DirBuilder::new().mode(0o700).create(&scratch);
+        created.with_context(|| format!("cannot create {}", scratch.display()))?;
+        let written = self.options().and_then(|options| {
+            let blanked = store.with_blanked_logs(scratch.as_ref(), options)?;
+            write(store, blanked.as_deref(), file)
+        });
+        fs::remove_dir_all(&scratch).with_context(|| format!("cannot remove {}", scratch.display()))?;
+        written
     }
 }
 
-fn write(store: &RocksStore, file: fs::File) -> Result<Report> {
+fn write(store: &RocksStore, blanked: Option<&RocksStore>, file: fs::File) -> Result<Report> {
     let mut out = BufWriter::new(&file);
-    let source = Source { store, heads: &|group, from| store.readable_heads(group, from) };
-    let report = salvage::write(source, rand::random(), clock::now(), &mut out)?;
+    // Only the store itself shows whether the end of a log is among the damage.
+    let heads = |group, from| {
+        let mut heads = store.readable_heads(group, from);
+        if let Some(blanked) = blanked {
+            heads.records = blanked.readable_heads(group, from).records;
+        }
+        heads
+    };
+    let report = salvage::write(Source { store, heads: &heads }, rand::random(), clock::now(), &mut out)?;
     out.flush().and_then(|()| file.sync_all()).context("cannot write the backup")?;
     Ok(report)
 }
@@ -80,7 +104,10 @@ fn missing(report: &Report) -> Vec<String> {
     };
     let mut lines = Vec::new();
     for (group, gap) in &report.gaps {
-        let entries = format!("Log entries {} to {}", gap.start, gap.end - 1);
+        let entries = match gap.end {
+            u64::MAX => format!("Any log entries from {} on", gap.start),
+            end => format!("Log entries {} to {}", gap.start, end - 1),
+        };
         lines.push(match *group {
             GroupId::META => format!("{entries} of the metadata, with the last declarations and changes of users"),
             group => format!("{entries} of group {group}, with the messages that were published in them"),
@@ -88,7 +115,9 @@ fn missing(report: &Report) -> Vec<String> {
     }
     for group in &report.absent {
         let queues = report.metadata.queues_in_group(*group).filter(|queue| !queue.is_history).count();
-        lines.push(format!("All messages of the {queues} queues in group {group}, of which this store has no replica"));
+        lines.push(format!(
+            "All messages of the {queues} queues in group {group}, of which this store has no readable replica"
+        ));
     }
     for (queue, count) in &report.without_body {
         let queue = report.metadata.queue_by_id(*queue).map_or_else(|| queue.to_string(), name);

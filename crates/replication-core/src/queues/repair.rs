@@ -110,13 +110,16 @@ impl Repairer {
         }
     }
 
-    /// Returns the entries of the next round. A full disk gets only one that a reader waits for: consuming frees space.
+    /// Returns the entries of the next round. A full disk gets only one that stands in the way of freeing space: a reader waits for
+    /// it, or it is damaged, which keeps the store from moving the other bodies out of its file.
     fn due(&self, is_full: bool) -> Vec<u64> {
         let faults = self.group.bodies.faults();
         if !is_full {
             return faults.due(Instant::now(), ENTRIES_MAX);
         }
-        faults.due(Instant::now(), 1).into_iter().filter(|index| faults.is_requested(*index)).collect()
+        let due = faults.due(Instant::now(), usize::MAX);
+        let requested = due.iter().find(|index| faults.is_requested(**index));
+        requested.or_else(|| due.iter().find(|index| faults.is_damage(**index))).copied().into_iter().collect()
     }
 
     /// Ends the faults of entries that the machine does not need any more. Returns whether a reader may have waited for one.

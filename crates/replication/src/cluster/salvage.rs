@@ -21,7 +21,7 @@ use replication_core::{
     meta::replay::Replay,
     raft_types::{Batch, Payload},
 };
-use storage::{LogRecord, LogStore};
+use storage::{LogStore, ReadableHeads};
 use types::{GroupId, NodeId, QueueId, Timestamp};
 
 use self::shard::Shard;
@@ -37,7 +37,7 @@ pub struct Source<'a> {
     /// The store.
     pub store: &'a dyn LogStore,
     /// Returns the entries of a group that can be read, from an index on.
-    pub heads: &'a dyn Fn(GroupId, u64) -> Vec<LogRecord>,
+    pub heads: &'a dyn Fn(GroupId, u64) -> ReadableHeads,
 }
 
 impl std::fmt::Debug for Source<'_> {
@@ -53,7 +53,8 @@ pub struct Report {
     pub metadata: metadata::Machine,
     /// The number of messages in the backup. One that is in several queues counts in each.
     pub messages: u64,
-    /// The log entries that cannot be read. Those of the metadata group reach to the end of its log.
+    /// The log entries that cannot be read. Those of the metadata group reach to the end of its log, and so does a range up to
+    /// `u64::MAX`.
     pub gaps: Vec<(GroupId, Range<u64>)>,
     /// The groups with queues of which the store has nothing.
     pub absent: Vec<GroupId>,
@@ -126,9 +127,18 @@ impl Source<'_> {
         Ok(Some((checkpoint.segments, meta.last_log_id.map_or(0, |id| id.index + 1))))
     }
 
-    /// Returns the readable entries from an index on, each with its commands if it has any.
-    fn entries(&self, group: GroupId, from: u64) -> impl Iterator<Item = (u64, Option<Batch>)> {
-        let entries = (self.heads)(group, from).into_iter().filter_map(|record| log_codec::entry(record).ok());
+    /// Returns the readable entries from an index on, each with its commands if it has any. Notes an end that cannot be read.
+    fn entries(
+        &self,
+        group: GroupId,
+        from: u64,
+        report: &mut Report,
+    ) -> impl Iterator<Item = (u64, Option<Batch>)> + use<> {
+        let ReadableHeads { records, is_cut_off } = (self.heads)(group, from);
+        if is_cut_off {
+            report.gaps.push((group, records.last().map_or(from, |last| last.index + 1)..u64::MAX));
+        }
+        let entries = records.into_iter().filter_map(|record| log_codec::entry(record).ok());
         entries.map(|entry| match entry.payload {
             Payload::Normal(batch) => (entry.log_id.index, Some(batch)),
             Payload::Blank | Payload::Membership(_) => (entry.log_id.index, None),
@@ -141,7 +151,7 @@ impl Source<'_> {
             Some((segments, next)) => (Replay::restore(segments).map_err(|error| error.to_string())?, next),
             None => (Replay::default(), 0),
         };
-        let entries: Vec<_> = self.entries(GroupId::META, next).collect();
+        let entries: Vec<_> = self.entries(GroupId::META, next, report).collect();
         let end = entries.last().map_or(next, |(index, _)| index + 1);
         for (index, batch) in entries {
             if index != next || batch.is_some_and(|batch| replay.apply(batch).is_err()) {

@@ -54,7 +54,7 @@ impl Collector {
         if self.suspicion.stands(disk)? {
             self.set(disk, 0);
             let is_due = self.is_on || blobs.are_due(is_urgent);
-            return if is_due && disk.make_room_to_tidy()? { self.suspicion.check(disk) } else { Ok(()) };
+            return if is_due && disk.make_room_to_tidy(u64::MAX)? { self.suspicion.check(disk) } else { Ok(()) };
         }
         self.set(disk, if self.is_on { blobs.part(disk.step()).min(blobs.part(0).max(LARGEST_PART)) } else { 0 });
         Ok(())
@@ -68,7 +68,7 @@ impl Collector {
         let step = disk.step().max(disk.property(disk.families().body, c"rocksdb.total-sst-files-size"));
         let mut steps = 0;
         while disk.blobs().are_due(is_urgent) && steps <= before.bytes.div_ceil(step) && goes_on() {
-            if self.suspicion.stands(disk)? || !disk.make_room_to_tidy()? {
+            if self.suspicion.stands(disk)? || !disk.make_room_to_tidy(u64::MAX)? {
                 break;
             }
             self.set(disk, disk.blobs().part(step));
@@ -83,6 +83,11 @@ impl Collector {
             tracing::info!(before_bytes = before.bytes, after_bytes = after, "freed disk space of consumed messages");
         }
         self.look(disk, is_urgent)
+    }
+
+    /// Returns the most that a compaction of body tables of this size writes. Unit: bytes.
+    pub(super) fn output_bytes(&self, table_bytes: u64) -> u64 {
+        if self.part == 0 { table_bytes } else { u64::MAX }
     }
 
     fn set(&mut self, disk: &Disk, part: u16) {

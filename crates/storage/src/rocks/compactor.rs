@@ -10,7 +10,7 @@
 
 use std::{
     path::Path,
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -100,10 +100,11 @@ impl Compactor {
             if self.end.recv_timeout(round) != Err(Nothing::Empty) || self.watch.failure().is_some() {
                 return;
             }
+            let ballast_bytes = self.disk.ballast.bytes();
             let tidied = self.tidy_if_due(round);
-            self.disk.ballast.is_lent.store(false, Ordering::Relaxed);
+            let retaken = self.disk.end_loan(ballast_bytes);
             // An idle store has no write that would meet the error of a compaction.
-            let Err(error) = self.disk.check_background().and(tidied) else {
+            let Err(error) = self.disk.check_background().and(tidied).and(retaken) else {
                 reported = None;
                 continue;
             };
@@ -138,8 +139,10 @@ impl Compactor {
         let freed = self.watch.freed_bytes();
         let is_compaction_due = self.has_freed_enough(freed) || self.is_last_hope(freed);
         self.looked_freed = freed;
-        if is_compaction_due || written - self.flushed_bytes >= FLUSH_BYTES || self.has_died_enough() {
-            if !self.disk.make_room_to_tidy()? {
+        // Only a flush that frees space may use the ballast.
+        let is_routine_due = written - self.flushed_bytes >= FLUSH_BYTES && self.disk.has_room_to_flush()?;
+        if is_compaction_due || is_routine_due || self.has_died_enough() {
+            if !self.disk.make_room_to_tidy(0)? {
                 return Ok(());
             }
             self.flushed_bytes = written;
@@ -149,7 +152,7 @@ impl Compactor {
         for (name, family) in [("rlog", families.log), ("ckpt", families.checkpoint)] {
             let tables = self.disk.tables(family);
             // Both are small beside what they were made for, and hardly anything in them lives for long.
-            if tables.has_tombstones() && tables.bytes >= COMPACT_BYTES && self.disk.make_room_to_tidy()? {
+            if tables.has_tombstones() && tables.bytes >= COMPACT_BYTES && self.disk.make_room_to_tidy(tables.bytes)? {
                 self.disk.compact(name, family, tables);
             }
         }
@@ -202,7 +205,7 @@ impl Compactor {
         let died = self.watch.dead_bodies();
         let dead = self.compacted_dead.map(|counted| died - counted);
         let is_due = is_due || (before.has_tombstones() && before.is_worth_it(dead, || self.disk.is_empty(family)));
-        if is_due && self.disk.make_room_to_tidy()? {
+        if is_due && self.disk.make_room_to_tidy(self.collector.output_bytes(before.bytes))? {
             self.disk.compact("rbody", family, before);
             (self.compacted_dead, self.compacted_freed) = (Some(died), freed);
         }

@@ -1,20 +1,29 @@
 //! Reads a store that no node runs with: one that is damaged, or was set aside.
 
-use std::{path::Path, sync::Arc};
+use std::{fs, os::unix::fs::symlink, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use rocksdb::Cache;
 use types::GroupId;
 
 use super::{
-    RocksStore, Seal,
+    RocksStore, Seal, blank,
     disk::scan,
     open::{self, Tolerance},
 };
 use crate::{Error, LogRecord, LogStore, Options, damage, keys};
 
 /// The search for the end of a damaged stretch of a log passes over at most so many entries.
-const UNREADABLE_ENTRIES_MAX: u64 = 1 << 20;
+const UNREADABLE_ENTRIES_MAX: u64 = 1 << 18;
+
+/// What can be read of a log.
+#[derive(Debug)]
+pub struct ReadableHeads {
+    /// The entries, without their bodies.
+    pub records: Vec<LogRecord>,
+    /// Set if there may be later ones that cannot be read.
+    pub is_cut_off: bool,
+}
 
 impl RocksStore {
     /// Opens a store for reading whatever can be read. Its logs may have gaps. No file is changed, and all writes fail.
@@ -36,7 +45,7 @@ impl RocksStore {
     }
 
     /// Returns the entries of a group's log from an index on that can be read, without their bodies.
-    pub fn readable_heads(&self, group: GroupId, from: u64) -> Vec<LogRecord> {
+    pub fn readable_heads(&self, group: GroupId, from: u64) -> ReadableHeads {
         let mut heads = self.disk.db.raw_iterator_cf_opt(self.disk.families().log, scan(group, from, u64::MAX));
         let mut records: Vec<LogRecord> = Vec::new();
         let (mut next, mut skipped) = (from, 0);
@@ -52,10 +61,38 @@ impl RocksStore {
                 heads.next();
             }
             if heads.status().is_ok() {
-                break;
+                return ReadableHeads { records, is_cut_off: false };
             }
         }
-        records
+        ReadableHeads { records, is_cut_off: true }
+    }
+
+    /// Opens a store for salvage a second time, with empty blocks for the damaged ones in the tables of its logs. A damaged block
+    /// also hides what older tables have in its range of keys. `scratch` is an empty folder, which gets links and those tables.
+    /// Returns `None` if no such table is damaged.
+    ///
+    /// # Errors
+    /// When the folder cannot be written, or as [`RocksStore::open_for_salvage`].
+    pub fn with_blanked_logs(&self, scratch: &Path, options: Options) -> Result<Option<Arc<Self>>, Error> {
+        let mut damaged = self.disk.live_tables()?;
+        damaged.retain(|table| {
+            let mut from = table.start_key.clone().unwrap_or_default();
+            table.column_family_name == keys::CF_LOG && self.disk.read_table_from(table, &mut from).is_err()
+        });
+        if damaged.is_empty() {
+            return Ok(None);
+        }
+        let failed = |error| Error::disk("copying a damaged table", error);
+        for entry in fs::read_dir(fs::canonicalize(self.disk.db.path()).map_err(failed)?).map_err(failed)? {
+            let entry = entry.map_err(failed)?;
+            symlink(entry.path(), scratch.join(entry.file_name())).map_err(failed)?;
+        }
+        for table in &damaged {
+            if blank::unshare(scratch, table).map_err(failed)? {
+                blank::blank(&open::open_damaged(scratch, &options, Tolerance::Gaps)?, table).map_err(failed)?;
+            }
+        }
+        Self::open_for_salvage(scratch, options).map(Some)
     }
 
     /// Opens the stores that lie set aside beside this one, the newest first. Their metadata cannot be read.

@@ -195,13 +195,34 @@ impl Disk {
         self.free_bytes()
     }
 
-    /// Makes room for a flush and a compaction. Returns whether at least the flush fits, which would stop the store
-    /// otherwise.
-    pub(super) fn make_room_to_tidy(&self) -> Result<bool, Error> {
+    /// Makes room for a flush, and for a compaction that writes this many bytes. Returns whether at least the flush fits, which
+    /// would stop the store otherwise.
+    pub(super) fn make_room_to_tidy(&self, output_bytes: u64) -> Result<bool, Error> {
         self.ballast.is_lent.store(true, Ordering::Relaxed);
-        let unflushed = self.unflushed_bytes();
-        self.make_room(unflushed + self.floor_bytes())?;
-        Ok(self.free()?.usable >= unflushed + WRITE_MARGIN_BYTES)
+        self.make_room(self.flush_bytes() + output_bytes.min(self.floor_bytes()))?;
+        Ok(self.free()?.usable >= self.flush_bytes())
+    }
+
+    /// Returns whether a flush fits without the ballast.
+    pub(super) fn has_room_to_flush(&self) -> Result<bool, Error> {
+        Ok(self.free_bytes()? >= self.flush_bytes())
+    }
+
+    /// Grows the ballast back towards this size as far as there is room, before another program takes it.
+    pub(super) fn end_loan(&self, bytes: u64) -> Result<(), Error> {
+        if !self.ballast.is_lent.swap(false, Ordering::Relaxed) {
+            return Ok(());
+        }
+        let room = self.free_bytes()?.saturating_sub(self.flush_bytes());
+        match self.ballast.grow_to(bytes.min(self.ballast.bytes() + room)) {
+            Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
+            grown => grown.map_err(|e| Error::disk("reserving disk space", e)),
+        }
+    }
+
+    /// The most that a flush writes, with a margin. Unit: bytes.
+    fn flush_bytes(&self) -> u64 {
+        self.unflushed_bytes() + WRITE_MARGIN_BYTES
     }
 
     /// Waits until a batch of this size fits on the disk. A write that fails stops the store, while one that waits only

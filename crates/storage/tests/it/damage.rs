@@ -341,10 +341,34 @@ fn salvage_reads_the_entries_on_both_sides_of_a_damaged_block() {
     let log = files(folder.path(), "log").pop().unwrap();
     fs::OpenOptions::new().write(true).open(log).unwrap().write_all_at(b"harm", 70_000).unwrap();
     let store = RocksStore::open_for_salvage(folder.path(), options()).unwrap();
-    let indexes: Vec<u64> = store.readable_heads(A, 0).iter().map(|record| record.index).collect();
+    let indexes: Vec<u64> = store.readable_heads(A, 0).records.iter().map(|record| record.index).collect();
     assert_eq!((indexes.first(), indexes.last()), (Some(&1), Some(&199)));
     assert!((166..199).contains(&indexes.len()), "one block of 32 KiB is lost: {indexes:?}");
     assert!(store.check_whole().is_err());
+}
+
+#[test]
+fn salvage_reads_an_older_table_of_a_log_beside_a_damaged_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut older = Vec::new();
+    for indexes in [1..10, 10..20] {
+        append(&*open(folder.path()), A, records(indexes, 10));
+        drop(open(folder.path()));
+        if older.is_empty() {
+            older = files(folder.path(), "sst");
+        }
+    }
+    for table in files(folder.path(), "sst").iter().filter(|table| !older.contains(table)) {
+        if fs::read(table).unwrap().windows(4).any(|part| part == b"rlog") {
+            flip(table, 0, 1);
+        }
+    }
+    let (store, before) = (RocksStore::open_for_salvage(folder.path(), options()).unwrap(), contents(folder.path()));
+    let scratch = tempfile::tempdir().unwrap();
+    let heads = store.with_blanked_logs(scratch.path(), options()).unwrap().unwrap().readable_heads(A, 0);
+    assert_eq!(Vec::from_iter(heads.records.iter().map(|record| record.index)), Vec::from_iter(1..10));
+    assert!(store.readable_heads(A, 0).records.is_empty(), "the damaged block hides them");
+    assert!(contents(folder.path()) == before);
 }
 
 #[test]

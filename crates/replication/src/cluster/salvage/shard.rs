@@ -31,7 +31,7 @@ impl Shard {
         let restored = checkpoint.and_then(|(segments, next)| Some((queue::Machine::restore(segments).ok()?, next)));
         let (queues, mut next) = restored.unwrap_or_else(|| (queue::Machine::new(), 0));
         let mut shard = Shard { group, queues, has_gap: false };
-        for (index, batch) in source.entries(group, next) {
+        for (index, batch) in source.entries(group, next, report) {
             let Ok(decoded) = batch.as_ref().map(decode).transpose() else { continue };
             let (proposed_at, chunks) = decoded.unwrap_or_else(|| (shard.queues.time(), Vec::new()));
             if index > next {
