@@ -134,7 +134,9 @@ pub struct Client {
     throttle: throttle::Throttle,
     reported: memory::Reported,
     /// See [`Client::note_interruption`].
-    pub(crate) interruptions: u32,
+    interruptions: u32,
+    /// See [`Client::note_forced_close`].
+    pub(crate) is_forced_to_close: bool,
     unconfirmed: unconfirmed::Unconfirmed,
 }
 
@@ -190,6 +192,7 @@ impl Client {
             throttle: throttle::Throttle::default(),
             reported: memory::Reported::default(),
             interruptions: 0,
+            is_forced_to_close: false,
             unconfirmed: unconfirmed::Unconfirmed::default(),
         }
     }
@@ -392,15 +395,25 @@ impl Client {
         self.services.metadata_barrier().wait(metadata, &self.mailbox, to, operation);
     }
 
-    /// Notes that the broker disturbs the client: it closes it, rolls its commit back, or refuses what it may have relied on.
+    /// Notes that the broker disturbs the client: it rolls its commit back, or refuses what it may have relied on.
     /// If a session ends before it acknowledges again, its deliveries do not count as failed.
     pub fn note_interruption(&mut self) {
         self.interruptions = self.interruptions.wrapping_add(1);
     }
 
+    /// Notes that the broker closes the client. No delivery counts as failed then, whatever is still acknowledged.
+    pub fn note_forced_close(&mut self) {
+        self.is_forced_to_close = true;
+    }
+
+    /// Returns a number that changes with each interruption. A pause of this node is one.
+    pub(crate) fn interruptions(&self) -> u32 {
+        self.interruptions.wrapping_add(self.services.backend().metadata.pauses())
+    }
+
     fn emit(&mut self, event: ClientEvent) {
         if matches!(event, ClientEvent::ForceClose(_)) {
-            self.note_interruption();
+            self.note_forced_close();
         }
         self.events.push_back(event);
     }

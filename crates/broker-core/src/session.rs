@@ -117,7 +117,7 @@ impl Connection {
         self.shared.has_own_gate = true;
     }
 
-    /// Sets whether a prefetch that is not shared also applies to the consumers that exist already.
+    /// Sets whether a prefetch that is not shared becomes the limit of the session when it changes under existing consumers.
     pub fn set_prefetch_changes_consumers(&mut self, changes_consumers: bool) {
         self.shared.prefetch_changes_consumers = changes_consumers;
     }
@@ -131,7 +131,7 @@ impl Connection {
         client.check_channel_limits().inspect_err(|_| metrics::client_error())?;
         client.services.channel_opened(client.id, &client.user_name());
         let mut session = Session::new(channel, client.services.registry().open(Arc::clone(&client.mailbox), channel));
-        session.endpoint.interruptions = client.interruptions;
+        session.endpoint.interruptions = client.interruptions();
         session.touch(&mut self.shared.touched);
         self.channels.insert(channel, Box::new(session));
         client.tell_channel_created(channel);

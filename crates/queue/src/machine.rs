@@ -261,19 +261,20 @@ impl Machine {
             duplicates: &mut out.duplicates,
             buried: queue.index.is_some().then(Vec::new),
         };
+        let has_prepared = || crate::transactions::parts_in(&self.parts, id).any(|(_, part)| !part.batches.is_empty());
         context.releaser.watch_departures(queue.has_keys_of_messages());
         if queue.due_at <= self.time {
             queue.due(&mut context, budget);
             queue.drop_overflow(&mut context);
             queue.drop_departed_keys(&mut context);
             queue.forget_buried(&mut context);
-            queue.await_letters(&context);
+            queue.await_letters(&context, has_prepared);
         }
         let result = queue.end.is_none().then(|| work(queue, &mut context));
         queue.drop_overflow(&mut context);
         queue.drop_departed_keys(&mut context);
         queue.forget_buried(&mut context);
-        queue.await_letters(&context);
+        queue.await_letters(&context, has_prepared);
         context.releaser.finish();
         if !queue.marked && queue.wants_attention() {
             queue.marked = true;

@@ -25,6 +25,12 @@ use crate::{EnqueueOptions, Machine, Outcome, Reference, Reply, commands::Scope,
 /// The prepared changes of each queue and stream.
 pub(crate) type Parts = BTreeMap<(QueueId, TransactionId), Arc<Part>>;
 
+/// Returns the parts of one queue.
+pub(crate) fn parts_in(parts: &Parts, queue: QueueId) -> impl Iterator<Item = (TransactionId, &Arc<Part>)> {
+    let from_queue = parts.range((queue, TransactionId::default())..);
+    from_queue.take_while(move |((other, _), _)| *other == queue).map(|((_, id), part)| (*id, part))
+}
+
 /// The changes that one transaction has prepared in one queue.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Part {
@@ -118,8 +124,7 @@ impl Machine {
     }
 
     pub(crate) fn parts_of(&self, queue: QueueId) -> impl Iterator<Item = (TransactionId, &Arc<Part>)> {
-        let from_queue = self.parts.range((queue, TransactionId::default())..);
-        from_queue.take_while(move |((other, _), _)| *other == queue).map(|((_, id), part)| (*id, part))
+        parts_in(&self.parts, queue)
     }
 
     /// Returns the size with which a queue's prepared messages count against quotas. Unit: bytes.

@@ -133,3 +133,23 @@ fn messages_for_an_offline_session_are_counted_as_discarded() {
     let stats = group.machine.stats(QUEUE).unwrap();
     assert_eq!((stats.published(), stats.held(), stats.unconsumed(), stats.offline), (3, 0, 3, 3));
 }
+
+#[test]
+fn a_queue_outlasts_a_slow_commit_that_publishes_to_it() {
+    use queue::{Changes, Finish, TransactionHeader, TransactionStep};
+
+    for is_commit in [true, false] {
+        let mut group = latest(QueueConfig { expires_ms: Some(600), ..QueueConfig::default() });
+        let Command::Enqueue(enqueue) = publish(&[QUEUE], 1) else { unreachable!() };
+        let prepare = TransactionStep::Prepare(TransactionHeader::default(), Changes { enqueue, ..Changes::default() });
+        group.entry(&[queue::Chunk { slots: 1, ..chunk(me(), vec![prepare.into()]) }]);
+        group.wait(900);
+        restart(&mut group);
+        let finish = Finish { is_commit, queues: vec![QUEUE], budget: 100, ..Finish::default() };
+        group.run(TransactionStep::Finish(finish).into());
+        group.wait(599);
+        assert_eq!(group.machine.stats(QUEUE).map(|stats| stats.ready), is_commit.then_some(1));
+        group.wait(1);
+        assert!(!exists(&group));
+    }
+}

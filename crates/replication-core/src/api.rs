@@ -502,6 +502,11 @@ pub trait Metadata: Send + Sync + 'static {
         })
     }
 
+    /// Returns a number that changes whenever this node has stood still for so long that it may have missed changes.
+    fn pauses(&self) -> u32 {
+        0
+    }
+
     /// Locks the metadata for reading, as far as this node has applied it. The guard must not be held across an await.
     fn read(&self) -> parking_lot::RwLockReadGuard<'_, metadata::Machine>;
 

@@ -17,6 +17,7 @@ pub(crate) mod link;
 mod links;
 pub mod liveness;
 pub(crate) mod outbox;
+pub mod pauses;
 pub mod room;
 pub mod server;
 pub(crate) mod snapshot;

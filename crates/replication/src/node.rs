@@ -222,6 +222,10 @@ impl Inner {
 }
 
 impl Metadata for Replication {
+    fn pauses(&self) -> u32 {
+        self.0.host.health.pauses.count()
+    }
+
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {
         let meta = &self.0.host.meta;
         let bytes = || proto::metadata::encode_command(&command).len();

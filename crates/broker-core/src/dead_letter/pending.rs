@@ -281,7 +281,8 @@ impl Pending {
             if is_lost || is_in(rejected) || is_untaken {
                 letter.failed = true;
             } else {
-                letter.failed |= failed.is_some();
+                // Perhaps none of its targets is left. Those that have it are skipped when it is routed anew.
+                letter.failed |= failed.is_some() || (letter.source.at_least_once && is_in(missing));
                 letter.reached.extend(targets.without(failed).filter(|_| !chunk.is_repeat));
             }
             letter.due -= 1;

@@ -4,7 +4,10 @@
 //! are (ADR 0037).
 
 use std::{
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -31,7 +34,11 @@ const UNANSWERED_FOR: Duration = Duration::from_secs(1);
 
 /// Who waits until this node knows of everything, and when it last did.
 #[derive(Debug, Default)]
-pub(crate) struct MetadataBarrier(Mutex<State>);
+pub(crate) struct MetadataBarrier {
+    state: Mutex<State>,
+    /// The count of this node's pauses when the last one began that is over.
+    pauses: AtomicU32,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -64,7 +71,12 @@ impl Waiting {
 impl MetadataBarrier {
     /// Returns whether this node has just known what there is.
     pub(crate) fn is_fresh(&self) -> bool {
-        self.0.lock().passed.is_some_and(|passed| passed.elapsed() < FRESH_FOR)
+        self.state.lock().passed.is_some_and(|passed| passed.elapsed() < FRESH_FOR)
+    }
+
+    /// Returns whether this node has stood still since it last asked. It may then lack bindings that others have been told of.
+    pub(crate) fn has_paused(&self, metadata: &dyn Metadata) -> bool {
+        metadata.pauses() != self.pauses.load(Ordering::Relaxed)
     }
 
     /// Tells the operation when this node knows what there is, or that no majority answers.
@@ -91,7 +103,7 @@ impl MetadataBarrier {
     }
 
     fn add(self: &Arc<Self>, metadata: &Arc<dyn Metadata>, waiting: Waiting) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let is_unanswered = state.unanswered.is_some_and(|at| at.elapsed() < UNANSWERED_FOR);
         if is_unanswered || state.waiting.len() >= WAITING_MAX {
             drop(state);
@@ -111,13 +123,15 @@ impl MetadataBarrier {
         if waiting.is_empty() {
             return;
         }
-        let begun = Instant::now();
+        let (begun, pauses) = (Instant::now(), metadata.pauses());
         let change = metadata.change(Command::DeleteQueue { queue: NO_QUEUE });
         let (barrier, metadata) = (Arc::clone(self), Arc::clone(metadata));
         telemetry::spawn(TaskKind::Background, "metadata-barrier", async move {
             // Only this node has to know: nobody is waited for.
             let completion: Completion = change.await.map(|_| Reply::Deleted { existed: false, queues: Vec::new() });
             barrier.is_over(begun, &completion);
+            // Also after a failure: queues that have a majority stay usable while the metadata has none.
+            barrier.pauses.store(pauses, Ordering::Relaxed);
             waiting.into_iter().for_each(|waiting| waiting.tell(completion.clone()));
             barrier.begin(&metadata);
         });
@@ -125,7 +139,7 @@ impl MetadataBarrier {
 
     /// One that began then is over.
     fn is_over(&self, begun: Instant, completion: &Completion) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         match completion {
             Ok(_) => (state.passed, state.unanswered) = (Some(begun), None),
             Err(MetadataUnavailable) => state.unanswered = Some(Instant::now()),
@@ -133,7 +147,7 @@ impl MetadataBarrier {
     }
 
     fn take(&self) -> Vec<Waiting> {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.is_under_way = !state.waiting.is_empty();
         std::mem::take(&mut state.waiting)
     }

@@ -86,7 +86,8 @@ impl Endpoint {
     /// Tells a group that the deliveries which fail next are not the client's fault, if the broker has interrupted it.
     pub(crate) fn excuse(&mut self, shared: &mut Shared, group: GroupId) {
         let client = &shared.client;
-        let is_interrupted = self.interruptions != client.interruptions || client.is_evicted();
+        let is_interrupted =
+            self.interruptions != client.interruptions() || client.is_forced_to_close || client.is_evicted();
         if is_interrupted
             && client.services.metadata().read().has(Capability::NodeLoss)
             && !injected_bugs::interruption_counts()

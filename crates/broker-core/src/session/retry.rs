@@ -92,6 +92,12 @@ pub(crate) fn is_in_doubt(cx: &Context<'_, impl Protocol>, publish: &Publish) ->
     !cx.knows_all && is_told(publish) && !cx.shared.client.services.metadata_barrier().is_fresh()
 }
 
+/// Returns whether a message has to wait until this node has caught up after a pause, whichever queues it would reach now.
+pub(crate) fn follows_pause(cx: &Context<'_, impl Protocol>, publish: &Publish) -> bool {
+    let services = &cx.shared.client.services;
+    !cx.knows_all && is_told(publish) && services.metadata_barrier().has_paused(&*services.backend().metadata)
+}
+
 /// Whether somebody is told what becomes of a message, so that it matters whether a queue that this node has not heard
 /// of takes it.
 fn is_told(publish: &Publish) -> bool {

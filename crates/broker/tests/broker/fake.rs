@@ -54,6 +54,7 @@ struct State {
     /// The order of the last acks that may wait.
     ack_order: replication::AckOrder,
     metadata_is_down: bool,
+    pauses: u32,
     old_member: Option<String>,
     is_holding_metadata: bool,
     proposals: VecDeque<Proposal>,
@@ -331,6 +332,11 @@ impl Fake {
     /// All chunks that were submitted so far, those that were kept included.
     pub(crate) fn log(&self) -> Vec<Submitted> {
         self.state.lock().log.clone()
+    }
+
+    /// Says that the node has stood still.
+    pub(crate) fn pause(&self) {
+        self.state.lock().pauses += 1;
     }
 
     /// Starts the log anew.
@@ -661,6 +667,10 @@ impl Counts for Fake {
 }
 
 impl Metadata for Fake {
+    fn pauses(&self) -> u32 {
+        self.state.lock().pauses
+    }
+
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {
         let mut state = self.state.lock();
         if state.metadata_is_down {

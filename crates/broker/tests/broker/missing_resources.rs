@@ -354,3 +354,30 @@ async fn what_was_done_to_a_queue_is_not_done_to_the_next_of_that_name_when_the_
         other.expect::<queue::DeclareOk>().await;
     }
 }
+
+#[tokio::test]
+async fn after_a_pause_a_message_gets_the_bindings_that_were_made_meanwhile() {
+    let (fake, broker) = Fake::start();
+    let (mut binder, mut publisher) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    let bind = |queue| queue::Bind {
+        queue: short(queue),
+        exchange: short("amq.fanout"),
+        routing_key: ShortStr::EMPTY,
+        no_wait: false,
+        arguments: FieldTable::default(),
+    };
+    binder.declare("old").await;
+    binder.declare("new").await;
+    binder.send(1, bind("old"));
+    binder.expect::<queue::BindOk>().await;
+    publisher.select_confirms().await;
+    fake.hold_metadata();
+    binder.send(1, bind("new"));
+    binder.heard_so_far().await;
+    fake.pause();
+    publisher.publish("amq.fanout", "", "m");
+    both_held(&fake, &mut binder, &mut publisher).await;
+    fake.release_metadata();
+    publisher.expect::<basic::Ack>().await;
+    assert_eq!(publisher.declare("new").await.message_count, 1);
+}

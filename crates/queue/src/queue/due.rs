@@ -31,14 +31,16 @@ impl Queue {
         self.due_at = self.next_due();
     }
 
-    /// Puts off the queue's own end while it owes dead letters, and lets it come once they are forwarded.
+    /// Puts off the queue's own end while it owes dead letters, and lets it come once they are forwarded. An expiry also waits
+    /// for the commits that have prepared messages in it.
     #[inline]
-    pub(crate) fn await_letters(&mut self, work: &Work<'_>) {
+    pub(crate) fn await_letters(&mut self, work: &Work<'_>, has_prepared: impl FnOnce() -> bool) {
         if self.end.is_none() && !self.awaits_letters {
             return;
         }
         let is_patient = work.format.has(Capability::PatientExpiry) && !injected_bugs::impatient_expiry();
-        self.awaits_letters = is_patient && self.owes_letters(work.now);
+        self.awaits_letters =
+            is_patient && (self.owes_letters(work.now) || (self.config.expires_ms.is_some() && has_prepared()));
         if !self.awaits_letters {
             return self.lower_due(self.lease_end());
         }
@@ -49,6 +51,12 @@ impl Queue {
         if self.due_at <= work.now {
             self.due_at = self.next_due();
         }
+    }
+
+    /// Leaves the time that a commit has taken out of the queue's expiry, so that its messages get as long as they would have.
+    pub(crate) fn allow_for_commit(&mut self, prepared_at: Timestamp, now: Timestamp) {
+        let taken_ms = now.0.saturating_sub(prepared_at.0);
+        self.used_at = self.used_at.plus_ms(taken_ms).min(now).max(self.used_at);
     }
 
     /// Returns whether dead letters wait, or messages may be due to become some.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use capabilities::Capability;
 use types::{QueueId, SessionId};
 
 use super::{Finish, Part, StagedRun, TransactionId};
@@ -12,6 +13,15 @@ use crate::{
 pub(super) fn apply(machine: &mut Machine, finish: &Finish, out: &mut Outcome) -> Reply {
     let mut budget = finish.budget.max(1);
     for &queue in &finish.queues {
+        // The part keeps its queue from expiring until then.
+        let outputs =
+            machine.parts.get(&(queue, finish.id)).filter(|part| finish.is_commit && !part.batches.is_empty());
+        if let Some(prepared_at) = outputs.map(|part| part.prepared_at)
+            && machine.config(queue).is_some_and(|config| config.expires_ms.is_some())
+            && machine.has(Capability::PatientExpiry)
+        {
+            machine.with_queue(queue, out, |state, work| state.allow_for_commit(prepared_at, work.now));
+        }
         let Some(part) = machine.parts.remove(&(queue, finish.id)) else { continue };
         let mut part = Arc::unwrap_or_clone(part);
         let locks = if finish.keeps_locks { Vec::new() } else { std::mem::take(&mut part.locks) };

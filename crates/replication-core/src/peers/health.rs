@@ -93,6 +93,8 @@ pub struct Health {
     clock: Clock,
     pub(crate) delays: Delays,
     pub(crate) starvation: Starvation,
+    /// The times that this node has stood still.
+    pub pauses: super::pauses::Pauses,
     /// How far this node's replicas were at the last look.
     reports: Mutex<BTreeMap<GroupId, ReplicaReport>>,
     /// This node's replicas that are behind and make no progress.

@@ -62,6 +62,7 @@ pub(crate) async fn watch(health: &Health, peers: &Peers, rounds: Rounds) {
     let mut is_logged = false;
     loop {
         let due = rounds.after(Instant::now(), rounds::SHORT);
+        health.pauses.expect(due);
         tokio::time::sleep_until(due).await;
         if due.elapsed() >= LATE_MIN {
             measure(&health.starvation, || health.tell(peers)).await;

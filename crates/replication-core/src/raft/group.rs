@@ -348,6 +348,7 @@ impl<M: Machine> Group<M> {
         while self.store.queued_bytes() > STORE_QUEUED_MAX {
             tokio::time::sleep(PAUSE).await;
         }
+        self.batcher.note_pauses(self.health.pauses.count());
         self.batcher.next(|| self.health.cluster_time())
     }
 

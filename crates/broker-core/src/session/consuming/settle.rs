@@ -72,7 +72,7 @@ impl Consuming {
         shared.client.tally.settled += count;
         if disposition == Disposition::Ack {
             shared.client.tally.with_queue(endpoint.number, settled.queue).add(Count::Ack, count);
-            endpoint.interruptions = shared.client.interruptions;
+            endpoint.interruptions = shared.client.interruptions();
         } else if disposition != Disposition::Discard {
             self.recall_surplus(shared, endpoint, settled.consumer);
         }

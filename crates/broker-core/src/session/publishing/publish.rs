@@ -45,6 +45,9 @@ impl Publishing {
         if take(&mut self.was_wide) && cx.shared.time_slices.current.is_over() {
             return Ok(Taken::Paused(Until::NextSlice));
         }
+        if self.paused.is_none() && retry::follows_pause(cx, publish) {
+            return Ok(Taken::Retry);
+        }
         let mut paused = self.paused.take();
         let was_in_doubt = paused.as_ref().map(|paused| paused.is_in_doubt);
         let now = cx.shared.client.tables_version();

@@ -20,11 +20,13 @@ pub(crate) struct Preamble {
     format: DataFormat,
     /// Set if the group may have been unavailable since the last entry.
     has_lapsed: bool,
+    /// The count of this node's pauses at the last entry.
+    pauses: u32,
 }
 
 impl Preamble {
     pub(crate) fn new(cluster: ClusterFormat, format: DataFormat) -> Self {
-        Preamble { cluster, format, has_lapsed: true }
+        Preamble { cluster, format, has_lapsed: true, pauses: 0 }
     }
 
     /// Returns the commands for the next entry.
@@ -41,6 +43,13 @@ impl Preamble {
 }
 
 impl Batcher {
+    /// Notes the count of this node's pauses. The group was unavailable during a new one.
+    pub(crate) fn note_pauses(&self, count: u32) {
+        if let Some(preamble) = &mut self.state.lock().preamble {
+            preamble.has_lapsed |= std::mem::replace(&mut preamble.pauses, count) != count;
+        }
+    }
+
     /// Notes that no majority answers this leader.
     pub(crate) fn note_lapse(&self) {
         if let Some(preamble) = &mut self.state.lock().preamble {
