@@ -37,6 +37,8 @@ const IDLE: Duration = Duration::from_secs(1);
 const LAST_WORDS: Duration = Duration::from_secs(5);
 /// How long a client may take to close its side of the socket after it has been sent everything.
 const LINGER: Duration = Duration::from_secs(5);
+/// How long the socket stays open for a client that is to close it first. RabbitMQ waits as long.
+const CLIENT_CLOSE: Duration = Duration::from_secs(3);
 /// How long the broker may take, when the socket is gone, to finish what the client has asked for before.
 const AFTERMATH: Duration = Duration::from_secs(60);
 
@@ -131,7 +133,11 @@ impl Driver {
         wire.connection.disconnect();
         wire.take_last_input(&mut socket, shutdown_timeout).await;
         let is_heard = outcome.is_ok() && !wire.is_ended;
+        let is_left_to_client = is_heard && wire.connection.leaves_socket_to_client();
         let closing = async {
+            if is_left_to_client {
+                lingering_close::await_client(socket.stream(), CLIENT_CLOSE, &shutdown).await;
+            }
             if is_heard {
                 lingering_close::close(socket.finish(), LINGER, &shutdown).await;
             } else {
@@ -217,7 +223,7 @@ impl Wire {
                     self.connection.resume();
                 }
                 Wake::Shutdown => {
-                    self.connection.client_mut().note_interruption();
+                    self.connection.client_mut().note_forced_close();
                     self.connection.shut_down("broker forced connection closure with reason 'shutdown'");
                     deadline = Some(Instant::now() + timeout);
                 }

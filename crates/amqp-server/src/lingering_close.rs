@@ -42,6 +42,16 @@ pub(crate) async fn close(stream: TcpStream, limit: Duration, shutdown: &Shutdow
     }
 }
 
+/// Waits until the client closes its side or sends more, such as the end of TLS, for `limit` at most. A node that stops does not wait.
+pub(crate) async fn await_client(stream: &TcpStream, limit: Duration, shutdown: &Shutdown) {
+    let mut byte = [0];
+    tokio::select! {
+        _ = stream.peek(&mut byte) => {}
+        () = tokio::time::sleep(limit) => {}
+        () = shutdown.triggered() => {}
+    }
+}
+
 /// Drops what the client sends until it closes its side.
 async fn ignore(stream: &TcpStream) {
     loop {

@@ -136,6 +136,11 @@ impl Socket {
         SockRef::from(&self.stream).shutdown(net::Shutdown::Write).ok();
     }
 
+    /// Returns the socket itself, below any TLS.
+    pub(crate) fn stream(&self) -> &TcpStream {
+        &self.stream
+    }
+
     /// Tells the client that nothing more comes, and returns the socket itself.
     pub(crate) fn finish(mut self) -> TcpStream {
         self.finish_tls();

@@ -142,6 +142,12 @@ impl Connection {
         self.timers.next(self.now).into_iter().chain(self.heartbeat_at()).min()
     }
 
+    /// Returns how long the client has sent nothing while its socket was read. Unit: milliseconds.
+    pub fn silence_ms(&mut self, now: Timestamp) -> u64 {
+        self.advance_to(now);
+        self.timers.silent_for_ms(now)
+    }
+
     /// Notes whether the socket is read. While it is not, a silent client is not taken for dead.
     pub fn set_reading(&mut self, now: Timestamp, is_reading: bool) {
         self.timers.set_reading(now, is_reading);

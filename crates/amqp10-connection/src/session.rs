@@ -184,6 +184,12 @@ impl Session {
         Ok(())
     }
 
+    pub(crate) fn ask_for_flow(&mut self, shared: &mut Shared) {
+        if self.state == State::Mapped {
+            self.send_flow(shared, Flow { echo: true, ..Flow::default() });
+        }
+    }
+
     /// Sends the state of a link, or none, with that of the session.
     fn send_flow(&mut self, shared: &mut Shared, link: Flow) {
         self.received_frames = 0;

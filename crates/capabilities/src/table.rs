@@ -62,6 +62,13 @@ table! {
             "A purge leaves delayed messages, `if-empty` ignores unacknowledged ones and dead letters, and those dropped for offline MQTT sessions are not counted";
         OrderedCommits: "releasing the inputs of a commit after its outputs",
             "A failover can reorder the [outputs of one key](transactions.md#order)";
+        ContestedTakeover: "leaving a durable subscription to a subscriber that answers",
+            "A second connection [takes it over](amqp-1-0.md#topics-and-subscriptions) at once";
+        TextSelectors: "reading the headers of STOMP as text in a selector on a queue", "They are compared as strings, as in JMS";
+        ManyDeclined: "passing any number of declined messages", "A consumer with a selector gets nothing behind 1,024 of them";
+        JoinedPriorities: "keeping priority 0 in order with no priority", "Messages without a priority overtake those with 0";
+        PassedMessages: "letting others pass a message that keeps coming back", "It stays at the head of its quorum queue";
+        ClassicPolicy: "the policy key rabbitmq-classic", "Refused";
         NamedGroupFormat: "naming a group's format in its snapshots";
     }
     Requirement::Format(DataFormat::V4) => {

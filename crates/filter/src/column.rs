@@ -3,9 +3,10 @@
 //! `id = 'a' OR id = 'b'` looks up two values in the column `id`, and `a = 1 AND b = 2` one in the column of both properties.
 //! Any selector that is not made of such equalities is a column of its own, in which the messages that it matches have a value.
 //!
-//! Queues store definitions and hashes of values, so both are part of data format 4:
+//! Queues store definitions and hashes of values, so both are part of data format 4, or of format 5 where that is marked:
 //! ```text
-//! definition = 'S' selector | 'E' ( 'h' header or 'p' property, as a part )*
+//! definition = 'S' selector | 'T' selector for text (5) | 'E' ( name, as a part )*
+//! name       = 'h' header | 'p' property | 't' header of STOMP (5) | 'v' the same, read as a number or boolean (5)
 //! value      = ( 's' string, number in decimal or 'b' boolean, as a part )*
 //! number     = 'f' float from 2^24 on | 'd' double from 2^53 on | 'n' any other
 //! part       = kind | length (4, big-endian) | bytes
@@ -24,6 +25,7 @@ use crate::{
     number::{Number, nearest_float},
     parser,
     scalar::{Comparison, Literal, Scalar},
+    text,
     view::{Plan, View},
 };
 
@@ -53,7 +55,8 @@ pub struct Column(Kind);
 #[derive(Debug)]
 enum Kind {
     Selector(Filter),
-    Properties(Vec<Name>, Plan),
+    /// With the kind of each name's part.
+    Properties(Vec<(u8, Name)>, Plan),
 }
 
 impl Lookup {
@@ -64,10 +67,21 @@ impl Lookup {
     pub fn of(selector: &[u8]) -> Result<Lookup, ExpressionError> {
         let condition = parser::parse(selector, Dialect::Jms)?;
         let general = || Lookup { column: [b"S", selector].concat(), values: vec![Vec::new()] };
-        Ok(Lookup::by_equality(&condition.root).unwrap_or_else(general))
+        Ok(Lookup::by_equality(&condition.root, false).unwrap_or_else(general))
     }
 
-    fn by_equality(root: &Expression) -> Option<Lookup> {
+    /// Returns the look-up for a selector for text. Needs data format 5.
+    ///
+    /// # Errors
+    /// As [`Filter::text_selector`].
+    pub fn of_text(selector: &[u8]) -> Result<Lookup, ExpressionError> {
+        let condition = parser::parse_for_text(selector)?;
+        let general = || Lookup { column: [b"T", selector].concat(), values: vec![Vec::new()] };
+        let lookup = Lookup::by_equality(&condition.root, true);
+        Ok(lookup.unwrap_or_else(general))
+    }
+
+    fn by_equality(root: &Expression, is_text: bool) -> Option<Lookup> {
         let alternatives = alternatives(root)?;
         let first = alternatives.first()?;
         if !alternatives.iter().all(|other| other.keys().eq(first.keys())) {
@@ -75,10 +89,15 @@ impl Lookup {
         }
         let mut column = vec![b'E'];
         for name in first.keys() {
+            let strings = alternatives.iter().filter(|other| matches!(other[name], Scalar::Bytes(_))).count();
+            let has_only_strings = strings == alternatives.len();
             match name {
+                Name::Text(header) if has_only_strings => put(&mut column, b't', header)?,
+                Name::Text(header) if strings == 0 => put(&mut column, b'v', header)?,
+                Name::Jms(_) if is_text && !has_only_strings => return None,
                 Name::Jms(header) => put(&mut column, b'h', header.identifier()?.as_bytes())?,
                 Name::Key(key) => put(&mut column, b'p', key)?,
-                Name::Priority | Name::Field(_) => return None,
+                Name::Priority | Name::Field(_) | Name::Text(_) => return None,
             }
         }
         let values =
@@ -93,18 +112,22 @@ impl Column {
         if let Some(selector) = definition.strip_prefix(b"S") {
             return Some(Column(Kind::Selector(Filter::jms_selector(selector).ok()?)));
         }
+        if let Some(selector) = definition.strip_prefix(b"T") {
+            return Some(Column(Kind::Selector(Filter::text_selector(selector).ok()?)));
+        }
         let mut rest = definition.strip_prefix(b"E")?;
         let mut names = Vec::new();
         while let Some(kind) = rest.split_off_first() {
             let len = u32::from_be_bytes(rest.split_off(..4)?.try_into().ok()?);
             let text = rest.split_off(..usize::try_from(len).ok()?)?;
-            names.push(if *kind == b'h' {
-                Name::Jms(Header::named(str::from_utf8(text).ok()?)?)
-            } else {
-                Name::Key(text.into())
-            });
+            let name = match kind {
+                b'h' => Name::Jms(Header::named(str::from_utf8(text).ok()?)?),
+                b't' | b'v' => Name::Text(text.into()),
+                _ => Name::Key(text.into()),
+            };
+            names.push((*kind, name));
         }
-        let plan = Plan::new(names.iter());
+        let plan = Plan::new(names.iter().map(|(_, name)| name));
         Some(Column(Kind::Properties(names, plan)))
     }
 
@@ -115,7 +138,15 @@ impl Column {
             Kind::Selector(filter) => filter.matches(sections, 0).then(Vec::new),
             Kind::Properties(names, plan) => {
                 let view = View::read(plan, sections).ok()?;
-                encode(names.iter().map(|name| view.get(name, Dialect::Jms)))
+                let mut out = Vec::new();
+                for (kind, name) in names {
+                    let value = view.get(name, Dialect::Jms);
+                    match text::spelling(value).filter(|_| *kind == b't') {
+                        Some(text) => put(&mut out, b's', text.as_bytes())?,
+                        None => put_value(&mut out, if *kind == b'v' { text::typed(value) } else { value })?,
+                    }
+                }
+                Some(out)
             }
         }
     }
@@ -184,14 +215,18 @@ fn product<'a>(left: &[Equalities<'a>], right: &[Equalities<'a>]) -> Option<Vec<
 fn encode<'a>(scalars: impl Iterator<Item = Scalar<'a>>) -> Option<Vec<u8>> {
     let mut out = Vec::new();
     for scalar in scalars {
-        match scalar {
-            Scalar::Bytes(bytes) => put(&mut out, b's', bytes)?,
-            Scalar::Bool(truth) => put(&mut out, b'b', &[truth.into()])?,
-            Scalar::Number(number) => put(&mut out, kind_of(number), whole(number)?.as_bytes())?,
-            Scalar::Null | Scalar::Opaque => return None,
-        }
+        put_value(&mut out, scalar)?;
     }
     Some(out)
+}
+
+fn put_value(out: &mut Vec<u8>, scalar: Scalar<'_>) -> Option<()> {
+    match scalar {
+        Scalar::Bytes(bytes) => put(out, b's', bytes),
+        Scalar::Bool(truth) => put(out, b'b', &[truth.into()]),
+        Scalar::Number(number) => put(out, kind_of(number), whole(number)?.as_bytes()),
+        Scalar::Null | Scalar::Opaque => None,
+    }
 }
 
 /// Returns the kind of a number's part. A large floating-point number equals all integers that round to it, so it has its own.

@@ -9,6 +9,7 @@ use crate::{
     limits::SCANNED_BYTES_MAX,
     number::{Number, Operator},
     scalar::{Comparison, Scalar},
+    text,
     view::View,
 };
 
@@ -25,7 +26,8 @@ impl<'a, 'message> Evaluation<'a, 'message> {
     }
 
     pub(crate) fn is_true(&self, condition: &Condition) -> bool {
-        Evaluator { shared: self, dialect: condition.dialect }.truth(&condition.root) == Some(true)
+        Evaluator { shared: self, dialect: condition.dialect, is_text: condition.is_text }.truth(&condition.root)
+            == Some(true)
     }
 
     /// Counts bytes against [`SCANNED_BYTES_MAX`], or returns `None` if they would exceed it.
@@ -38,6 +40,7 @@ impl<'a, 'message> Evaluation<'a, 'message> {
 struct Evaluator<'a, 'message> {
     shared: &'a Evaluation<'a, 'message>,
     dialect: Dialect,
+    is_text: bool,
 }
 
 impl<'a> Evaluator<'a, '_> {
@@ -59,7 +62,12 @@ impl<'a> Evaluator<'a, '_> {
             Expression::NotBetween(operands) => {
                 disjunction(self.bounds(operands, [Comparison::Less, Comparison::Greater])).into()
             }
-            Expression::InStrings(operand, strings) => self.value(operand).test(|bytes| strings.contains(bytes)).into(),
+            Expression::InStrings(operand, strings) => match self.value(operand) {
+                value @ (Scalar::Number(_) | Scalar::Bool(_)) if self.is_text => {
+                    Scalar::Bool(text::spelling(value).is_some_and(|text| strings.contains(text.as_bytes())))
+                }
+                value => value.test(|bytes| strings.contains(bytes)).into(),
+            },
             Expression::In(operand, items) => self.is_in(self.value(operand), items).into(),
             Expression::Like(operand, pattern) => self.like(self.value(operand), pattern).into(),
             Expression::IsNull(name) => Scalar::Bool(matches!(view.get(name, self.dialect), Scalar::Null)),
@@ -77,11 +85,11 @@ impl<'a> Evaluator<'a, '_> {
     }
 
     fn truth(&self, expression: &'a Expression) -> Option<bool> {
-        if let Scalar::Bool(truth) = self.value(expression) { Some(truth) } else { None }
+        if let Scalar::Bool(truth) = self.typed(self.value(expression)) { Some(truth) } else { None }
     }
 
     fn number(&self, expression: &'a Expression) -> Option<Number> {
-        if let Scalar::Number(number) = self.value(expression) { Some(number) } else { None }
+        if let Scalar::Number(number) = self.typed(self.value(expression)) { Some(number) } else { None }
     }
 
     fn arithmetic(&self, first: &'a Expression, operations: &'a [(Operator, Expression)]) -> Option<Number> {
@@ -96,7 +104,21 @@ impl<'a> Evaluator<'a, '_> {
         if let (Scalar::Bytes(left), Scalar::Bytes(right)) = (left, right) {
             self.shared.reserve_scan(left.len().min(right.len()))?;
         }
-        left.compare(comparison, right, self.dialect)
+        if !self.is_text {
+            return left.compare(comparison, right, self.dialect);
+        }
+        let are_strings = matches!((left, right), (Scalar::Bytes(_), Scalar::Bytes(_)));
+        let (typed_left, typed_right) = (text::typed(left), text::typed(right));
+        let are_numbers = matches!((typed_left, typed_right), (Scalar::Number(_), Scalar::Number(_)));
+        // The rules of SQL order strings, and make values of different types unequal.
+        if are_strings && (comparison.is_equality() || !are_numbers) {
+            return left.compare(comparison, right, Dialect::Sql);
+        }
+        typed_left.compare(comparison, typed_right, Dialect::Sql)
+    }
+
+    fn typed<'b>(&self, value: Scalar<'b>) -> Scalar<'b> {
+        if self.is_text { text::typed(value) } else { value }
     }
 
     /// Compares a value with its lower and its upper bound.

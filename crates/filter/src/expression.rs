@@ -17,6 +17,8 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Condition {
     pub(crate) dialect: Dialect,
+    /// Set for a JMS selector that reads text as numbers and booleans.
+    pub(crate) is_text: bool,
     pub(crate) root: Expression,
     /// Every name that occurs in the tree.
     pub(crate) names: BTreeSet<Name>,

@@ -29,6 +29,14 @@ impl Filter {
         parser::parse(text.as_ref(), Dialect::Jms).map(Filter::of)
     }
 
+    /// Compiles a selector for a protocol whose headers are [text](crate#selectors-for-text).
+    ///
+    /// # Errors
+    /// As [`Filter::jms_selector`].
+    pub fn text_selector(text: impl AsRef<[u8]>) -> Result<Self, ExpressionError> {
+        parser::parse_for_text(text.as_ref()).map(Filter::of)
+    }
+
     /// Compiles the expression of an `amqp:sql-filter`.
     ///
     /// # Errors

@@ -18,12 +18,12 @@ use crate::{
 const SQL_RESERVED: [&str; 7] = ["EXISTS", "LOWER", "UPPER", "LEFT", "RIGHT", "SUBSTRING", "DATE"];
 
 /// Returns the tokens of a text, each with the offset of its first byte.
-pub(crate) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<(usize, Token)>, ExpressionError> {
+pub(crate) fn tokenize(text: &str, dialect: Dialect, is_text: bool) -> Result<Vec<(usize, Token)>, ExpressionError> {
     let error = |kind, offset| ExpressionError::new(kind, text.as_bytes(), offset);
     if let Some((offset, _)) = text.char_indices().nth(dialect.chars_max()) {
         return Err(error(ExpressionErrorKind::TooLong(dialect.chars_max()), offset));
     }
-    let mut lexer = Lexer { rest: text, dialect };
+    let mut lexer = Lexer { rest: text, dialect, is_text, follows_operator: false };
     let mut tokens = Vec::new();
     loop {
         // The white space of Java is that of ASCII: space, tab, form feed and the line terminators.
@@ -33,6 +33,7 @@ pub(crate) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<(usize, Token
         if tokens.len() == dialect.tokens_max() {
             return Err(error(ExpressionErrorKind::TooManyTokens(dialect.tokens_max()), offset));
         }
+        lexer.follows_operator = text.split_at(offset).0.ends_with(['-', '*', '/']);
         tokens.push((offset, lexer.token(first).map_err(|kind| error(kind, offset))?));
     }
 }
@@ -40,6 +41,9 @@ pub(crate) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<(usize, Token
 struct Lexer<'a> {
     rest: &'a str,
     dialect: Dialect,
+    is_text: bool,
+    /// Set if the next token touches a `-`, `*` or `/` before it.
+    follows_operator: bool,
 }
 
 impl<'a> Lexer<'a> {
@@ -47,7 +51,7 @@ impl<'a> Lexer<'a> {
     fn token(&mut self, first: char) -> Result<Token, ExpressionErrorKind> {
         match (first, self.dialect) {
             ('\'', _) | ('"', Dialect::Sql) => self.quoted(first).map(Token::String),
-            ('"', Dialect::Jms) => selector_name(&self.quoted(first)?),
+            ('"', Dialect::Jms) => self.quoted(first).and_then(|name| self.selector_name(&name)),
             ('[', Dialect::Sql) => self.bracketed().map(|key| Token::Name(Name::key(&key))),
             ('0'..='9', _) => self.number(),
             ('.', Dialect::Jms) if matches!(self.rest.as_bytes(), [_, b'0'..=b'9', ..]) => self.number(),
@@ -62,7 +66,10 @@ impl<'a> Lexer<'a> {
         let (token, len) = match self.rest.as_bytes() {
             // Qpid reads comments. As two signs, `-- text` would silently change the meaning of a selector.
             [b'-', b'-', ..] | [b'/', b'*', ..] if is_jms => return Err(ExpressionErrorKind::Unsupported("a comment")),
-            [b'!', b'=', ..] if is_jms => return Err(ExpressionErrorKind::Unsupported("the operator '!='")),
+            [b'=', b'=', ..] if self.is_text => (Token::Comparison(Comparison::Equal), 2),
+            [b'!', b'=', ..] if is_jms && !self.is_text => {
+                return Err(ExpressionErrorKind::Unsupported("the operator '!='"));
+            }
             [b'%', ..] if is_jms => return Err(ExpressionErrorKind::Unsupported("the operator '%'")),
             [b'<', b'>', ..] | [b'!', b'=', ..] => (Token::Comparison(Comparison::NotEqual), 2),
             [b'<', b'=', ..] => (Token::Comparison(Comparison::LessOrEqual), 2),
@@ -128,8 +135,34 @@ impl<'a> Lexer<'a> {
     }
 
     fn selector_word(&mut self) -> Result<Token, ExpressionErrorKind> {
-        let word = self.take_while(|char| is_java_letter(char) || char.is_numeric());
-        Token::of_word(word, Dialect::Jms).map_or_else(|| selector_name(word), Ok)
+        let is_word_char = |char: char| is_java_letter(char) || char.is_numeric();
+        let start = self.rest;
+        let first = self.take_while(is_word_char);
+        let keyword = Token::of_word(first, Dialect::Jms);
+        // In `AND-1` the hyphen is a sign, and in `JMSPriority-1` a subtraction.
+        let may_join = |after: &str| keyword.is_none() || after.starts_with(is_java_letter);
+        while self.is_text
+            && !first.starts_with("JMS")
+            && let Some(after) = self.rest.strip_prefix('-').filter(|after| may_join(after))
+            && let (word, rest) = split_while(after, is_word_char)
+            && !word.is_empty()
+            && !rest.starts_with('.')
+        {
+            self.rest = rest;
+        }
+        // In `a-b*2` and `9-a-b`, one name would change the order of the operations.
+        if self.follows_operator || self.rest.starts_with(['*', '/']) {
+            self.rest = start.split_at(first.len()).1;
+        }
+        let word = start.split_at(start.len() - self.rest.len()).0;
+        keyword.filter(|_| word == first).map_or_else(|| self.selector_name(word), Ok)
+    }
+
+    fn selector_name(&self, identifier: &str) -> Result<Token, ExpressionErrorKind> {
+        Ok(Token::Name(match Name::in_selector(identifier).ok_or(ExpressionErrorKind::UnsupportedField)? {
+            Name::Key(key) if self.is_text => Name::Text(key),
+            name => name,
+        }))
     }
 
     fn sql_word(&mut self) -> Result<Token, ExpressionErrorKind> {
@@ -181,10 +214,6 @@ impl<'a> Lexer<'a> {
 
 fn split_while(text: &str, predicate: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|char| !predicate(char)).unwrap_or(text.len()))
-}
-
-fn selector_name(identifier: &str) -> Result<Token, ExpressionErrorKind> {
-    Name::in_selector(identifier).map(Token::Name).ok_or(ExpressionErrorKind::UnsupportedField)
 }
 
 /// Approximates `Character.isJavaIdentifierStart`, since the standard library has no tables of Unicode's categories.

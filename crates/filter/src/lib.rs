@@ -3,11 +3,12 @@
 //! | Constructor | Filter | Defined by |
 //! |---|---|---|
 //! | [`Filter::jms_selector`] | `apache.org:selector-filter:string` | JMS 2.0, section 3.8.1 |
+//! | [`Filter::text_selector`] | the `selector` of STOMP | the same, [for text](#selectors-for-text) |
 //! | [`Filter::sql`] | `amqp:sql-filter` | AMQP Filter Expressions 1.0, as far as RabbitMQ 4.2 implements it |
 //! | [`Filter::properties`] | `amqp:properties-filter` | the same |
 //! | [`Filter::application_properties`] | `amqp:application-properties-filter` | the same |
 //!
-//! All four compile to one kind of tree, which has one evaluator. [`Filter::all`] combines filters, and
+//! All of them compile to one kind of tree, which has one evaluator. [`Filter::all`] combines filters, and
 //! [`Filter::matches`] evaluates them.
 //!
 //! Architecture invariant: evaluation never fails, panics or reads a clock. It reads each section of a message at most
@@ -77,6 +78,12 @@
 //! integer literal is a `long`, so `0xFFFFFFFF` is positive. The letters of an identifier are Unicode's alphabetic
 //! characters, `_` and the common currency signs.
 //!
+//! # Selectors for text
+//!
+//! These are JMS selectors that also take `!=`, `==`, hyphens in names, numbers in `IN`, and `<` on strings. A name is a header as a
+//! STOMP subscriber sees it. Text is read as a number or a boolean wherever it meets one, and two strings are ordered as
+//! numbers if both spell one.
+//!
 //! # Differences from RabbitMQ
 //!
 //! - RabbitMQ accepts operands of a wrong type, and reads `INF` and `NAN` as names of properties. Here both are errors.
@@ -121,6 +128,7 @@ mod number;
 mod parser;
 mod property;
 mod scalar;
+mod text;
 mod view;
 
 pub use column::{Column, Lookup};

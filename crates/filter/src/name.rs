@@ -31,6 +31,8 @@ pub(crate) enum Name {
     /// The key of an application property.
     Key(Box<[u8]>),
     Jms(jms::Header),
+    /// A header of STOMP.
+    Text(Box<[u8]>),
 }
 
 /// A field of the properties section.

@@ -33,18 +33,28 @@ type Parsed = Result<Expression, ExpressionError>;
 type Rule<'a> = fn(&mut Parser<'a>) -> Parsed;
 
 pub(crate) fn parse(text: &[u8], dialect: Dialect) -> Result<Condition, ExpressionError> {
+    parse_as(text, dialect, false)
+}
+
+/// Parses a selector for [text](crate::text).
+pub(crate) fn parse_for_text(text: &[u8]) -> Result<Condition, ExpressionError> {
+    parse_as(text, Dialect::Jms, true)
+}
+
+fn parse_as(text: &[u8], dialect: Dialect, is_text: bool) -> Result<Condition, ExpressionError> {
     let text = str::from_utf8(text)
         .map_err(|error| ExpressionError::new(ExpressionErrorKind::NotUtf8, text, error.valid_up_to()))?;
-    let mut tokens = tokenize(text, dialect)?;
+    let mut tokens = tokenize(text, dialect, is_text)?;
     tokens.reverse();
-    let mut parser = Parser { text, dialect, tokens, depth: 0, names: BTreeSet::new() };
+    let mut parser = Parser { text, dialect, is_text, tokens, depth: 0, names: BTreeSet::new() };
     let root = parser.root()?;
-    Ok(Condition { dialect, root, names: parser.names })
+    Ok(Condition { dialect, is_text, root, names: parser.names })
 }
 
 struct Parser<'a> {
     text: &'a str,
     dialect: Dialect,
+    is_text: bool,
     /// The remaining tokens with their offsets. The next one is the last.
     tokens: Vec<(usize, Token)>,
     depth: usize,

@@ -47,7 +47,7 @@ fn compile(map: Value<'_>, resolve: Resolve) -> Result<Condition, PropertyFilter
     if terms.is_empty() {
         return Err(PropertyFilterError::Empty);
     }
-    Ok(Condition { dialect: Dialect::Sql, root: Expression::And(terms), names })
+    Ok(Condition { dialect: Dialect::Sql, is_text: false, root: Expression::And(terms), names })
 }
 
 fn check_type(field: Field, value: Value<'_>) -> Result<(), EntryErrorKind> {

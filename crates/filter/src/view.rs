@@ -9,6 +9,7 @@ use crate::{
     limits::ENTRIES_MAX,
     name::{FIELD_COUNT, Field, Name},
     scalar::Scalar,
+    text,
 };
 
 /// The priority of a message that states none (part 3, section 3.2.1).
@@ -45,6 +46,7 @@ pub(crate) struct View<'a> {
 pub(crate) struct Header {
     pub(crate) is_durable: bool,
     pub(crate) priority: u8,
+    pub(crate) ttl_ms: Option<u32>,
     pub(crate) delivery_count: u32,
 }
 
@@ -62,6 +64,11 @@ impl Plan {
             Name::Key(key) => {
                 self.needs_annotations |= key.starts_with(b"x-");
                 self.keys.push(key.clone());
+            }
+            Name::Text(header) => {
+                self.needs_header = true;
+                self.needs_properties = true;
+                text::keys_of(header).for_each(|key| self.add(&Name::Key(key.into())));
             }
             Name::Priority
             | Name::Jms(jms::Header::DeliveryMode | jms::Header::Priority | jms::Header::DeliveryCount) => {
@@ -112,6 +119,7 @@ impl<'a> View<'a> {
             Name::Field(field) => Scalar::of(self.field(*field), dialect),
             Name::Key(key) => self.application_scalar(key, dialect),
             Name::Jms(header) => header.value(self),
+            Name::Text(header) => text::header(self, header),
         }
     }
 
@@ -135,10 +143,11 @@ impl<'a> View<'a> {
 
 impl Header {
     fn read(items: Items<'_>) -> Result<Self, DecodeError> {
-        let [durable, priority, _ttl, _first_acquirer, delivery_count] = items.fields()?;
+        let [durable, priority, ttl, _first_acquirer, delivery_count] = items.fields()?;
         Ok(Header {
             is_durable: matches!(durable, Value::Bool(true)),
             priority: priority.as_integer().unwrap_or(PRIORITY_DEFAULT),
+            ttl_ms: ttl.as_integer(),
             delivery_count: delivery_count.as_integer().unwrap_or(0),
         })
     }

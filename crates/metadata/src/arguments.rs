@@ -42,6 +42,21 @@ pub fn check_queue_arguments(vhost: &ShortStr, queue: &ShortStr, arguments: &Fie
     Ok(())
 }
 
+/// Removes the invalid values that RabbitMQ 4.2 accepts. Returns the name of one that it has removed.
+pub fn remove_tolerated_arguments(arguments: &mut FieldTable) -> Option<&'static str> {
+    let is_quorum = arguments.get(table::TYPE.name).and_then(FieldValue::as_str) == Some("quorum");
+    let mut removed = None;
+    for (QueueArgument { name, .. }, check) in table::CHECKED {
+        let is_tolerated = matches!(name, "x-quorum-target-group-size" | "x-consumer-timeout")
+            || (is_quorum && name == "x-delivery-limit");
+        if is_tolerated && arguments.get(name).is_some_and(|value| check(value, arguments).is_err()) {
+            arguments.0.retain(|(other, _)| *other != name);
+            removed = Some(name);
+        }
+    }
+    removed
+}
+
 fn integer(value: &FieldValue) -> Result<i64, InvalidArg> {
     value.as_i64().ok_or_else(|| InvalidArg::NotInteger(value.type_name()))
 }

@@ -17,6 +17,9 @@ pub use deduplication::{Deduplication, KeySource};
 pub use groups::{GroupKey, MessageGroups};
 pub(crate) use queue::settings as queue_settings;
 
+/// The policy key by which a classic queue has no implicit priorities and adds no `x-delivery-count`, as in RabbitMQ.
+pub const RABBITMQ_CLASSIC: &str = "rabbitmq-classic";
+
 /// The settings that are in force for a queue.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QueueSettings {
@@ -43,6 +46,8 @@ pub struct QueueSettings {
     pub max_priority: Option<u8>,
     /// Set if `max_priority` comes from a policy, and so may change while messages wait.
     pub is_priority_by_policy: bool,
+    /// Set for a classic queue with the policy key [`RABBITMQ_CLASSIC`].
+    pub is_rabbitmq_classic: bool,
     /// Whether only one consumer at a time gets messages.
     pub single_active_consumer: bool,
     /// Most deliveries of a message that may fail. `None`: no limit. Queues that were declared `quorum` have 20 unless

@@ -16,7 +16,7 @@ const QUEUE_TYPE: &str = "x-queue-type";
 
 /// The queue arguments that a redeclare must repeat, besides the type. Those without effect here (`x-queue-mode`, ...)
 /// need not be repeated.
-const QUEUE_ARGUMENTS: [&str; 20] = [
+const QUEUE_ARGUMENTS: [&str; 14] = [
     "x-expires",
     "x-message-ttl",
     "x-dead-letter-exchange",
@@ -29,15 +29,45 @@ const QUEUE_ARGUMENTS: [&str; 20] = [
     "x-single-active-consumer",
     "x-delivery-limit",
     "x-quorum-initial-group-size",
-    "x-quorum-target-group-size",
     "x-queue-leader-locator",
+    "x-initial-cluster-size",
+];
+const STREAM_ARGUMENTS: [&str; 2] = ["x-max-age", "x-stream-max-segment-size-bytes"];
+/// These have an effect, but RabbitMQ 4.2 does not compare them.
+const UNCOMPARED: [&str; 6] = [
+    "x-quorum-target-group-size",
     "x-consumer-timeout",
     "x-consumer-disconnected-timeout",
     "x-delayed-retry-type",
     "x-delayed-retry-min",
     "x-delayed-retry-max",
-    "x-initial-cluster-size",
 ];
+
+/// Returns whether RabbitMQ has an argument for a type of queue. It lets a redeclare add the others.
+fn is_of(declared_type: QueueType, name: &str) -> bool {
+    match name {
+        "x-max-length-bytes" | "x-queue-leader-locator" => true,
+        "x-initial-cluster-size" | "x-max-age" | "x-stream-max-segment-size-bytes" => {
+            declared_type == QueueType::Stream
+        }
+        "x-dead-letter-strategy" | "x-delivery-limit" | "x-quorum-initial-group-size" => {
+            declared_type == QueueType::Quorum
+        }
+        "x-max-priority" => declared_type == QueueType::Classic,
+        _ => declared_type != QueueType::Stream,
+    }
+}
+
+impl Queue {
+    /// Returns an argument of an accepted redeclare that differs from the queue's, and so has no effect.
+    pub fn unapplied_argument(&self, received: &FieldTable) -> Option<&'static str> {
+        let differs = |name: &&str| match (received.get(name), self.arguments.get(name)) {
+            (Some(received), Some(current)) => !equivalent(received, current),
+            (received, _) => received.is_some(),
+        };
+        QUEUE_ARGUMENTS.into_iter().chain(UNCOMPARED).find(differs)
+    }
+}
 
 /// Checks a redeclare of a queue. `durable` is the declared value as it would be stored; `default` is the type that the
 /// queue gets when the declare names none.
@@ -49,8 +79,10 @@ pub(crate) fn queue(current: &Queue, declare: &DeclareQueue, durable: bool, defa
     }
     property(resource, "durable", durable, current.durable)?;
     property(resource, "auto_delete", declare.auto_delete, current.auto_delete)?;
-    for name in QUEUE_ARGUMENTS.into_iter().chain(stream::ARGUMENTS.into_iter().filter(|_| current.is_stream())) {
-        argument(resource, name, &declare.arguments, &current.arguments)?;
+    for name in QUEUE_ARGUMENTS.into_iter().chain(STREAM_ARGUMENTS.into_iter().filter(|_| current.is_stream())) {
+        if is_of(current.declared_type, name) || current.arguments.get(name).is_some() {
+            argument(resource, name, &declare.arguments, &current.arguments)?;
+        }
     }
     if is_of_type(current, &declare.arguments, default) {
         return Ok(());

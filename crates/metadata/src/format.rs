@@ -32,6 +32,7 @@ impl Command {
             (Capability::PausedQueues, matches!(self, Command::PauseQueue { .. })),
             (Capability::QueueTypeChange, matches!(self, Command::SetQueueType(_))),
             (Capability::PriorityPolicy, has_key("max-priority")),
+            (Capability::ClassicPolicy, has_key(crate::RABBITMQ_CLASSIC)),
             (Capability::MessageGroups, groups::SETTINGS.into_iter().any(is_set)),
             (Capability::Deduplication, deduplication::SETTINGS.into_iter().any(is_set)),
             (Capability::LookAround, self.has_look_around()),

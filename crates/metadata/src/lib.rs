@@ -44,7 +44,9 @@ pub mod subscriptions;
 mod user;
 mod vhost;
 
-pub use arguments::{QueueArgument, check_queue_arguments, declared_queue_type, queue_arguments};
+pub use arguments::{
+    QueueArgument, check_queue_arguments, declared_queue_type, queue_arguments, remove_tolerated_arguments,
+};
 pub use binding::{Binding, BindingCursor, BindingRef, Destination};
 pub use cluster::{
     Admission, Cluster, ClusterCommand, ClusterRefusal, GROUPS_MAX, GroupRestart, Member, MemberState, Observed,
@@ -58,7 +60,7 @@ pub use command::{
 };
 pub use effective::{
     DeadLetterFallback, DeadLetterStrategy, Deduplication, DelayedRetry, DelayedRetryKind, ExchangeSettings, GroupKey,
-    KeySource, LeaderLocator, MessageGroups, Overflow, QueueSettings,
+    KeySource, LeaderLocator, MessageGroups, Overflow, QueueSettings, RABBITMQ_CLASSIC,
 };
 pub use event::Event;
 pub use exchange::{Exchange, ExchangeKind};

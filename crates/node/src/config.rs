@@ -378,6 +378,13 @@ pub(crate) struct ProductSection {
     pub is_version_set: bool,
 }
 
+impl ProductSection {
+    /// Returns the version that AMQP clients get. Some refuse a number below those of RabbitMQ, whatever the product is.
+    pub(crate) fn announced_version(&self) -> &str {
+        if self.is_version_set { &self.version } else { &self.rabbitmq_version }
+    }
+}
+
 /// Largest value of `limits.message_bytes_max`: what one message between nodes can carry, with room for the rest.
 const MESSAGE_BYTES_MAX: u64 = 32 * 1024 * 1024;
 

@@ -188,7 +188,7 @@ pub(crate) const KEYS: &[Key] = &[
     key("limits.channel_max", "Maximum number of channels, or AMQP 1.0 sessions, per connection"),
     key(
         "limits.heartbeat_s",
-        "Heartbeat interval that the node suggests to clients, and its AMQP 1.0 idle timeout, in seconds; 0: no heartbeats",
+        "Heartbeat interval that the node suggests to clients, and its AMQP 1.0 idle timeout, of which it announces half, in seconds; 0: no heartbeats",
     ),
     key(
         "limits.connections_per_node_max",
@@ -418,11 +418,11 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "product.version",
-        "The version that the node sends to clients; unless it is set, AMQP 1.0 clients get product.rabbitmq_version",
+        "The version that the node sends to clients; unless it is set, AMQP clients get product.rabbitmq_version",
     ),
     key(
         "product.rabbitmq_version",
-        "The RabbitMQ version that the HTTP API, AMQP 1.0 and the stream protocol report, which tools and clients use to detect features",
+        "The RabbitMQ version that the HTTP API, AMQP and the stream protocol report, which tools and clients use to detect features",
     ),
 ];
 

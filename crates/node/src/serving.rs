@@ -121,7 +121,8 @@ impl Clients<'_> {
         properties.push(ShortStr::from_static("cluster_name"), text(&config.cluster.name));
         properties.push(ShortStr::from_static("cluster_id"), text(links.cluster_id()));
         properties.push(ShortStr::from_static("product"), text(&config.product.name));
-        properties.push(ShortStr::from_static("version"), text(&config.product.version));
+        properties.push(ShortStr::from_static("version"), text(config.product.announced_version()));
+        properties.push(ShortStr::from_static("quorate_version"), text(env!("CARGO_PKG_VERSION")));
         properties.push(ShortStr::from_static("platform"), text("Rust"));
         properties.push(ShortStr::from_static("information"), text("Licensed under the Apache License 2.0"));
         let offered = config.auth.offered()?;

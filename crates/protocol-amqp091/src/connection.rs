@@ -127,6 +127,11 @@ impl ProtocolConnection for AmqpConnection {
         self.connection.is_closed()
     }
 
+    fn leaves_socket_to_client(&self) -> bool {
+        // A reader that meets the end of the stream before its caller has seen `close-ok` reports an error.
+        matches!(self.connection.close_reason(), Some(amqp_connection::CloseReason::Client { .. }))
+    }
+
     fn log_end(&self, error: Option<&io::Error>) {
         self.handler.log_end(&self.connection, error);
     }

@@ -174,7 +174,7 @@ impl ConnectionHandler {
 }
 
 /// kombu, and Celery on top of it, takes all brokers but RabbitMQ for ones that follow the specification, where
-/// `basic.qos` with `global=false` changes the limit of existing consumers. Celery raises it for each task that is to
+/// `basic.qos` with `global=false` changes the limit of the whole channel. Celery raises it for each task that is to
 /// run later, and would stop taking others.
 fn is_kombu(client_properties: &FieldTable) -> bool {
     client_properties.get("product").and_then(FieldValue::as_str) == Some("py-amqp")

@@ -17,6 +17,7 @@ use crate::{
     Config,
     link::Link,
     listing::Schedule,
+    takeover::Takeovers,
     transaction::Transactions,
     wire::{Notice, Wire},
 };
@@ -40,6 +41,7 @@ pub struct Amqp10Connection {
     /// The consumers whose outcomes are committed with the next flush.
     pub(crate) commits_due: BTreeSet<LinkId>,
     pub(crate) transactions: Transactions,
+    pub(crate) takeovers: Takeovers,
     /// The link whose request to replace the token is being checked.
     pub(crate) token_request: Option<LinkId>,
     /// The size of the messages that came since an alarm has blocked the client. Unit: bytes.
@@ -68,6 +70,7 @@ impl Amqp10Connection {
             stalled: BTreeSet::new(),
             commits_due: BTreeSet::new(),
             transactions: Transactions::default(),
+            takeovers: Takeovers::default(),
             token_request: None,
             blocked_bytes: 0,
             listing: Schedule::default(),
@@ -76,7 +79,7 @@ impl Amqp10Connection {
     }
 
     /// Acts on notices and events, until none is left or the time slice is over.
-    fn act(&mut self) {
+    pub(crate) fn act(&mut self) {
         let events_per_reading = if self.is_behind { 1 } else { EVENTS_PER_READING };
         let (mut slice, mut acted) = (TimeSlice::begin(), 0_u32);
         loop {
@@ -120,6 +123,7 @@ impl Amqp10Connection {
             Notice::Response(link, response) => self.on_response(link, response),
             Notice::Failed(link, failed) => self.on_failed(link, &failed),
             Notice::Ended(link, error) => self.proceed(link, Err(error)),
+            Notice::Contested(link) => self.takeovers.contested.push(link),
             Notice::TimedOut(link, timeout_ms) => self.on_timed_out(link, timeout_ms),
             Notice::NotSent(link, seq) => self.on_not_sent(link, seq),
             Notice::ConsumerEnded(link) => self.on_consumer_ended(link),
@@ -176,7 +180,7 @@ impl ProtocolConnection for Amqp10Connection {
     }
 
     fn next_timeout(&self) -> Option<Timestamp> {
-        self.wire.conn.next_timeout().into_iter().chain(self.listing.due_at()).min()
+        [self.wire.conn.next_timeout(), self.listing.due_at(), self.takeovers.due_at()].into_iter().flatten().min()
     }
 
     fn is_behind(&self) -> bool {
@@ -189,6 +193,7 @@ impl ProtocolConnection for Amqp10Connection {
 
     fn flush(&mut self, now: Timestamp) {
         loop {
+            self.advance_takeovers(now);
             self.commit_outcomes();
             self.send_stalled();
             self.core.flush(&mut self.wire);

@@ -116,12 +116,12 @@ impl Amqp10Connection {
             self.settle(id, [seqs], Disposition::Requeue { failed: false }, false);
             return Err(error);
         }
-        self.settle(id, [seqs], self.disposition_of(outcome), transactional);
+        self.settle(id, [seqs], self.disposition_of(id, outcome), transactional);
         Ok(())
     }
 
     #[inline]
-    pub(crate) fn disposition_of(&self, outcome: &Outcome) -> Disposition {
+    pub(crate) fn disposition_of(&self, id: LinkId, outcome: &Outcome) -> Disposition {
         let modified = match outcome {
             Outcome::Accepted(_) => return Disposition::Ack,
             Outcome::Rejected(_) => return Disposition::Discard,
@@ -132,11 +132,12 @@ impl Amqp10Connection {
         if !modified.undeliverable_here {
             Disposition::Requeue { failed }
         } else if modified.message_annotations.is_empty()
+            && !self.links.get(&id).is_some_and(|link| link.is_only_taker)
             && self.broker.read_metadata().has(Capability::DeclinedMessages)
         {
             Disposition::Decline { failed }
         } else {
-            // RabbitMQ's clients send this to discard a message with annotations.
+            // RabbitMQ's clients send this to discard a message with annotations. One that no other link can get would stay for ever.
             Disposition::Discard
         }
     }

@@ -9,6 +9,7 @@ use types::SeqRange;
 use crate::{
     Amqp10Connection,
     link::{Role, Step},
+    takeover::Takeovers,
 };
 
 /// The state of a link that has ended for the client.
@@ -36,6 +37,7 @@ impl Amqp10Connection {
             );
             self.settle(id, unsent.into_iter().map(SeqRange::one), released, false);
         }
+        self.takeovers.forget(id);
         self.end_coordinator(id);
         let step = self.commit_outcomes_of(id);
         self.proceed(id, step);
@@ -79,6 +81,7 @@ impl Amqp10Connection {
         }
         self.end_transactions();
         self.links.clear();
+        self.takeovers = Takeovers::default();
         self.core.close(&mut self.wire);
     }
 

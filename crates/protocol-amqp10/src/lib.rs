@@ -23,6 +23,7 @@ mod names;
 mod publish;
 mod source;
 mod subscription;
+mod takeover;
 mod target;
 mod transaction;
 mod wire;

@@ -10,7 +10,7 @@ use broker_core::{
 };
 use capabilities::{Capability, Missing};
 use message::Layout;
-use types::ShortStr;
+use types::{ShortStr, Timestamp};
 
 use crate::{
     Amqp10Connection, consume::Consumer, detach::Ending, direct::Direct, errors, listing::Description,
@@ -37,6 +37,10 @@ pub(crate) struct Link {
     pub(crate) subscription: Option<ShortStr>,
     /// Set if it reads a shared subscription in one node's memory.
     pub(crate) is_volatile: bool,
+    /// Set if no other link can ever get the messages of its queue.
+    pub(crate) is_only_taker: bool,
+    /// When its client was last asked whether it is alive, since another wants its subscription.
+    pub(crate) asked_at: Option<Timestamp>,
     pub(crate) ending: Option<Ending>,
     pub(crate) description: Description,
     /// For its compiled filters.
@@ -158,6 +162,8 @@ impl Amqp10Connection {
         let Some(link) = self.links.get_mut(&id) else { return };
         let mut step = match &mut link.role {
             Role::Requests(_) => Ok(()),
+            // The step that has made the call decides.
+            Role::Attaching if link.waiting.len() == 1 && failed.failure.kind != FailureKind::Internal => Ok(()),
             Role::Consumer(consumer) => {
                 consumer.has_lost_deliveries = true;
                 Err(failed.clone().into())

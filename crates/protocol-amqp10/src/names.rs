@@ -1,55 +1,128 @@
 //! Bare names: the forms that frameworks use with other brokers, and the queues that links declare for them.
 
 use amqp10_codec::address::{Address, InvalidAddress};
-use broker_core::request::{Call, DeclareQueue, Request};
+use amqp10_connection::LinkId;
+use broker_core::{
+    QueueDescription,
+    request::{Call, DeclareQueue, Request},
+};
 use capabilities::Capability;
-use types::{FieldValue, ShortStr};
+use types::{FieldTable, FieldValue, ShortStr};
 
-use crate::{Amqp10Connection, errors, link::Step, target::TOPICS};
+use crate::{Amqp10Connection, errors, link::Step, subscription::bind, target::TOPICS};
 
 const TOPIC_PREFIX: &str = "topic://";
 const QUEUE_PREFIX: &str = "queue://";
+/// Marks a queue `TOPIC::QUEUE` that a link has declared, which its consumers bind to the topic. Older queues of such names are not bound.
+const TOPIC_ARGUMENT: &str = "x-subscribes-to-topic";
 
 /// An address, with all that a bare name says about its node.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) address: Address,
     pub(crate) is_topic: bool,
-    /// For `TOPIC::QUEUE`, the topic to which a consumer binds the queue.
-    pub(crate) topic_of_queue: Option<ShortStr>,
+    pub(crate) qualified: Option<Qualified>,
+}
+
+/// A name of the form `TOPIC::QUEUE`. Artemis means the queue `QUEUE` by it, and other brokers a queue with the whole name.
+///
+/// The first such name that uses an existing `QUEUE` claims it, by a binding whose key is the whole name. Others keep off it then.
+#[derive(Debug)]
+pub(crate) struct Qualified {
+    whole: ShortStr,
+    topic: ShortStr,
+}
+
+impl Qualified {
+    /// Returns the arguments with which a link declares a missing queue.
+    pub(crate) fn arguments(name: Option<&Self>, queue: &ShortStr) -> FieldTable {
+        let mut arguments = FieldTable::default();
+        if name.is_some_and(|name| name.whole == *queue) {
+            arguments.push(ShortStr::from_static(TOPIC_ARGUMENT), FieldValue::Bool(true));
+        }
+        arguments
+    }
+
+    /// Returns the keys by which a link binds the queue that it has found.
+    pub(crate) fn keys(self, queue: &QueueDescription, is_consumer: bool) -> Vec<ShortStr> {
+        let is_short = queue.name != self.whole;
+        let subscribes =
+            if is_short { queue.name != self.topic } else { queue.arguments.get(TOPIC_ARGUMENT).is_some() };
+        let mut keys = Vec::new();
+        keys.extend((is_consumer && subscribes).then_some(self.topic));
+        keys.extend(is_short.then_some(self.whole));
+        keys
+    }
 }
 
 impl Amqp10Connection {
     /// Reads an address. `is_topic` says whether the client has called it a topic.
     pub(crate) fn node(&self, text: &str, is_topic: bool) -> Result<Node, InvalidAddress> {
-        let mut node = Node { address: Address::parse(text)?, is_topic, topic_of_queue: None };
+        let mut node = Node { address: Address::parse(text)?, is_topic, qualified: None };
         let Address::Name(whole) = &node.address else { return Ok(node) };
-        if !text.contains(':') || (!is_topic && self.has_queue(whole)) {
+        if !text.contains(':') {
             return Ok(node);
         }
+        let is_existing = !is_topic && self.has_queue(whole);
         let whole = whole.to_string_lossy();
         let name =
             |part: &str| if part.is_empty() { Err(InvalidAddress::EmptyName) } else { Ok(ShortStr::truncated(part)) };
-        if let Some(topic) = whole.strip_prefix(TOPIC_PREFIX) {
+        if let Some(topic) = whole.strip_prefix(TOPIC_PREFIX).filter(|_| !is_existing) {
             // Older versions keep the prefix in the keys of their messages and subscriptions.
             let has_old_nodes = is_topic && !self.broker.read_metadata().has(Capability::BareTopicNames);
             let keeps_prefix = has_old_nodes || self.has_other_subscribers(whole.as_bytes(), topic.as_bytes());
             let key = if keeps_prefix { &whole } else { topic };
-            return Ok(Node { address: Address::Name(name(key)?), is_topic: true, topic_of_queue: None });
+            return Ok(Node { address: Address::Name(name(key)?), is_topic: true, qualified: None });
         }
         if is_topic {
             return Ok(node);
         }
-        let queue = whole.strip_prefix(QUEUE_PREFIX).unwrap_or(&whole);
-        let parts = queue.split_once("::").filter(|_| !self.has_queue(&ShortStr::truncated(queue)));
-        match parts.filter(|(topic, queue)| !topic.is_empty() && !queue.is_empty()) {
-            Some((topic, queue)) => {
-                node.address = Address::Name(name(queue)?);
-                node.topic_of_queue = (topic != queue).then(|| ShortStr::truncated(topic));
+        let whole = whole.strip_prefix(QUEUE_PREFIX).filter(|_| !is_existing).unwrap_or(&whole);
+        node.address = Address::Name(name(whole)?);
+        let parts = whole.split_once("::").filter(|(topic, queue)| !topic.is_empty() && !queue.is_empty());
+        if let Some((topic, queue)) = parts {
+            let qualified = Qualified { whole: name(whole)?, topic: name(topic)? };
+            let queue = name(queue)?;
+            if self.means_short_queue(&qualified, &queue) {
+                node.address = Address::Name(queue);
             }
-            None => node.address = Address::Name(name(queue)?),
+            node.qualified = Some(qualified);
         }
         Ok(node)
+    }
+
+    fn means_short_queue(&self, name: &Qualified, queue: &ShortStr) -> bool {
+        if self.has_queue(&name.whole) || self.core.client().lacks_queue(queue) {
+            return false;
+        }
+        let Some(keys) = self.broker.binding_keys(self.core.client().vhost(), &TOPICS, queue) else {
+            return name.topic == *queue;
+        };
+        let ending = [b"::", queue.as_bytes()].concat();
+        if keys.contains(&name.whole) || keys.contains(&name.topic) {
+            return true;
+        }
+        let client = self.core.client();
+        // Without a claim, the next name would take the queue too.
+        let is_safe = name.topic == *queue || !client.lacks_binding(&TOPICS, queue) || client.lacks_queue(&name.whole);
+        is_safe && !keys.iter().any(|key| key.as_bytes().ends_with(&ending))
+    }
+
+    /// Binds a queue to topics, as far as the user may, and then continues. A user may have rights to nothing but the queue.
+    pub(crate) fn bind_if_allowed(
+        &mut self,
+        id: LinkId,
+        queue: ShortStr,
+        mut keys: Vec<ShortStr>,
+        then: impl FnOnce(&mut Self) -> Step + Send + 'static,
+    ) -> Step {
+        let Some(key) = keys.pop().filter(|_| !self.core.client().lacks_binding(&TOPICS, &queue)) else {
+            return then(self);
+        };
+        self.try_call(id, bind(TOPICS, key, queue.clone()), move |this, result| match result {
+            Err(failed) if !failed.failure.is_denial() => Err(failed.into()),
+            Ok(_) | Err(_) => this.bind_if_allowed(id, queue, keys, then),
+        })
     }
 
     /// Returns whether a name that a message does not call a queue or a topic has only subscribers. The broker's own

@@ -3,6 +3,7 @@
 use amqp10_codec::{
     Attach, SenderSettleMode, Source, Symbol, Target,
     address::{self, Address},
+    condition,
 };
 use amqp10_connection::{LinkId, LinkOptions};
 use broker_core::{
@@ -19,7 +20,7 @@ use crate::{
     filters::Filters,
     handshake::table_of,
     link::{Role, Step},
-    subscription::bind,
+    names::Qualified,
     target::{REPLY_TO, TOPICS, has, is_topic},
 };
 
@@ -45,7 +46,7 @@ pub(crate) struct Receiving {
     pub(crate) filters: Filters,
     /// Set if it has to be its queue's only consumer.
     pub(crate) is_exclusive: bool,
-    /// Set if it ends the queue's exclusive consumer.
+    /// Set if it [contests](crate::takeover) the queue's exclusive consumer.
     pub(crate) takes_over: bool,
     /// The extensions that the answer offers.
     pub(crate) offers: Vec<Symbol>,
@@ -106,7 +107,7 @@ impl Amqp10Connection {
                 if exchange == TOPICS && key.as_bytes().starts_with(TEMPORARY_PREFIX) {
                     // Only the connection that owns a temporary topic's queue may subscribe, and only while that exists.
                     let find = FindQueue { queue: key.clone(), purpose: Purpose::Consume };
-                    return self.find_queue(id, find, false, |this, _| this.subscribe(link, exchange, key));
+                    return self.find_queue(id, find, None, |this, _| this.subscribe(link, exchange, key));
                 }
                 return self.subscribe(link, exchange, key);
             }
@@ -118,10 +119,10 @@ impl Amqp10Connection {
             Address::DeclaredQueue(queue) | Address::Name(queue) => (queue, true),
         };
         let find = FindQueue { queue, purpose: Purpose::Consume };
-        self.find_queue(id, find, may_declare, move |this, queue| {
-            let Some(topic) = node.topic_of_queue else { return this.attach_to_queue(link, *queue) };
-            let bind = bind(TOPICS, topic, queue.name.clone());
-            this.call(id, bind, |this, _| this.attach_to_queue(link, *queue))
+        let arguments = Qualified::arguments(node.qualified.as_ref(), &find.queue);
+        self.find_queue(id, find, may_declare.then_some(arguments), move |this, queue| {
+            let keys = node.qualified.map(|name| name.keys(&queue, true)).unwrap_or_default();
+            this.bind_if_allowed(id, queue.name.clone(), keys, |this| this.attach_to_queue(link, *queue))
         })
     }
 
@@ -187,10 +188,19 @@ impl Amqp10Connection {
             explicit_credit: true,
             lease: None,
             is_of_topic: false,
+            has_text_headers: false,
             selector: link.filters.selector(),
         };
-        self.call(id, Call::Subscribe(subscribe), move |this, response| {
-            let Response::Subscribed(tag) = response else { return Err(errors::unexpected_response()) };
+        self.try_call(id, Call::Subscribe(subscribe), move |this, result| {
+            let tag = match result.map_err(amqp10_codec::Error::from) {
+                Ok(Response::Subscribed(tag)) => tag,
+                Ok(_) => return Err(errors::unexpected_response()),
+                Err(error) if link.takes_over && error.condition == condition::RESOURCE_LOCKED => {
+                    return this.contest_again(link, queue, error);
+                }
+                Err(error) => return Err(error),
+            };
+            this.takeovers.forget(id);
             let channel = this.session(id)?;
             let reply_queue = this.core.reply_queue(channel);
             if let Some(queue) = &reply_queue {
@@ -202,7 +212,7 @@ impl Amqp10Connection {
     }
 
     pub(crate) fn accept_receiver(&mut self, link: Receiving, queue: Option<ShortStr>, role: Role) {
-        let Receiving { id, attach, mut source, filters, offers, .. } = link;
+        let Receiving { id, attach, mut source, filters, offers, is_exclusive, .. } = link;
         if source.outcomes.is_empty() {
             source.outcomes = OUTCOMES.map(Symbol::from_static).into();
         }
@@ -210,6 +220,7 @@ impl Amqp10Connection {
             link.description.set_node(source.address.as_deref(), queue);
             link.description.filters = filters.listed;
             link.owned_queue.take_if(|queue| link.subscription.as_ref() == Some(queue));
+            link.is_only_taker = is_exclusive || link.owned_queue.is_some();
             link.role = role;
         });
         let is_paired = attach.properties.get("paired").is_some();

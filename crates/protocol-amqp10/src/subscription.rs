@@ -220,7 +220,7 @@ impl Amqp10Connection {
         self.call(link.id, bind(source, routing_key, queue.clone()), |this, _| this.consume(link, queue))
     }
 
-    /// Returns whether a durable subscriber may end its predecessor, whose connection may be dead (part 2, section 2.6.1).
+    /// Returns whether a durable subscriber may contest its predecessor, whose connection may be dead (part 2, section 2.6.1).
     fn may_take_over(&self, queue: &ShortStr) -> bool {
         let is_own = self.links.values().any(|link| link.subscription.as_ref() == Some(queue));
         !is_own && self.broker.read_metadata().has(Capability::SubscriptionTakeover)

@@ -10,12 +10,12 @@ use broker_core::{
     QueueDescription, Response,
     request::{Call, DeclareQueue, FindQueue, Purpose, TEMPORARY_TOPIC},
 };
-use types::{FieldValue, ShortStr};
+use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{
     Amqp10Connection, dynamic, errors,
     link::{Role, Step},
-    names::Node,
+    names::{Node, Qualified},
     publish::{Destination, Publisher},
 };
 
@@ -61,7 +61,7 @@ impl Amqp10Connection {
         let Some(address) = target.address.as_deref().filter(|address| !address.is_empty()) else {
             return self.accept_publisher(id, &attach, target, None);
         };
-        let Node { address, is_topic, .. } = self.node(address, is_topic).map_err(errors::invalid)?;
+        let Node { address, is_topic, qualified } = self.node(address, is_topic).map_err(errors::invalid)?;
         let may_declare = matches!(address, Address::DeclaredQueue(_) | Address::Name(_));
         let Some(destination) = Destination::of(address, is_topic) else { return self.attach_requests(id, &attach) };
         let is_temporary = destination.exchange == TOPICS && has(&target.capabilities, "temporary-topic");
@@ -70,24 +70,31 @@ impl Amqp10Connection {
         let accept = move |this: &mut Self| this.accept_publisher(id, &attach, target, Some(destination));
         match queue.filter(|queue| !queue.as_bytes().starts_with(REPLY_TO.as_bytes())) {
             Some(queue) => {
-                self.find_queue(id, FindQueue { queue, purpose: Purpose::Publish }, may_declare, |this, _| accept(this))
+                let find = FindQueue { queue, purpose: Purpose::Publish };
+                let arguments = Qualified::arguments(qualified.as_ref(), &find.queue);
+                self.find_queue(id, find, may_declare.then_some(arguments), move |this, queue| {
+                    let keys = qualified.map(|name| name.keys(&queue, false)).unwrap_or_default();
+                    this.bind_if_allowed(id, queue.name, keys, accept)
+                })
             }
             None => self.call(id, Call::CheckExchange(exchange), |this, _| accept(this)),
         }
     }
 
-    /// Continues with a queue that exists. With `may_declare`, one that is missing is declared, and is durable.
+    /// Continues with a queue that exists. With `arguments`, one that is missing is declared, and is durable.
     pub(crate) fn find_queue(
         &mut self,
         id: LinkId,
         find: FindQueue,
-        may_declare: bool,
+        arguments: Option<FieldTable>,
         then: impl FnOnce(&mut Self, Box<QueueDescription>) -> Step + Send + 'static,
     ) -> Step {
         self.call(id, Call::FindQueue(find.clone()), move |this, response| match response {
             Response::Queue(Some(queue)) => then(this, queue),
-            Response::Queue(None) if may_declare => {
-                let mut declare = DeclareQueue { queue: find.queue.clone(), durable: true, ..DeclareQueue::default() };
+            Response::Queue(None) => {
+                let arguments = arguments.ok_or_else(|| this.no_queue(&find.queue))?;
+                let mut declare =
+                    DeclareQueue { queue: find.queue.clone(), durable: true, arguments, ..DeclareQueue::default() };
                 let channel = this.session(id)?;
                 this.limit_deliveries(channel, &mut declare)?;
                 this.call(id, Call::DeclareQueue(declare), move |this, _| {

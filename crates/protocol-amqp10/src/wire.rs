@@ -60,6 +60,8 @@ pub(crate) enum Notice {
     Failed(LinkId, Failed),
     /// The link has to end.
     Ended(LinkId, Error),
+    /// Another connection wants the link's subscription.
+    Contested(LinkId),
     /// The queue has taken back all that the link's client holds.
     TimedOut(LinkId, u64),
     /// The link could not take the delivery with this number.
@@ -224,8 +226,11 @@ impl Protocol for Wire {
     }
 
     fn taken_over(&mut self, channel: u16) {
-        let description = "another connection with the same client id has taken the subscription over";
-        self.note(channel, |link| Notice::Ended(link, Error::new(condition::STOLEN, description)));
+        self.note(channel, |link| Notice::Ended(link, crate::takeover::stolen()));
+    }
+
+    fn contested(&mut self, channel: u16) {
+        self.note(channel, Notice::Contested);
     }
 
     fn consumer_timed_out(&mut self, channel: u16, _: &ShortStr, timeout_ms: u64) {

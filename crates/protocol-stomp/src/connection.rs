@@ -154,6 +154,10 @@ impl SingleSession for StompConnection {
         self.close(End::Failed(Error::new("Timeout", text)));
     }
 
+    fn next_step_at(&self) -> Option<Timestamp> {
+        self.transactions.release_at().filter(|_| !self.is_stalled())
+    }
+
     fn stats(&self) -> SessionStats {
         SessionStats {
             unacknowledged: self.wire.deliveries.unacknowledged(),

@@ -176,9 +176,21 @@ impl StompConnection {
             None if self.driver.is_exhausted() => {
                 self.end(End::ByClient("the client closed its socket without DISCONNECT"))
             }
-            None => return Ok(false),
+            None => return Ok(self.release_receipts()),
         }
         Ok(true)
+    }
+
+    /// Returns whether there were receipts in open transactions for which the client waits.
+    fn release_receipts(&mut self) -> bool {
+        if self.unfinished_bytes() > 0 || self.client().is_held_back() {
+            self.transactions.note_frame();
+            return false;
+        }
+        let awaited = self.transactions.take_awaited(self.driver.now);
+        let are_any = !awaited.is_empty();
+        awaited.into_iter().for_each(|id| self.receipts.add_to_commit(Some(id)));
+        are_any
     }
 
     fn on_frame(&mut self, mut frame: Frame) -> Result<(), Error> {
@@ -189,6 +201,7 @@ impl StompConnection {
         if self.wire.writer.version == Version::V10 {
             frame.trim_values();
         }
+        self.transactions.note_frame();
         self.receipts.begin_frame(frame.header("receipt"));
         let illegal = |text: &str| Err(Error::new("Illegal command", text));
         match frame.command {

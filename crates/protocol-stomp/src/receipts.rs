@@ -72,7 +72,7 @@ impl Receipts {
         self.current.as_ref().map(|receipt| receipt.id.clone())
     }
 
-    /// Has a deferred receipt sent if the current frame succeeds.
+    /// Has a deferred receipt sent, unless the current frame fails.
     pub(crate) fn add_to_commit(&mut self, id: Option<Bytes>) {
         self.committing.extend(id);
     }

@@ -116,6 +116,7 @@ impl StompConnection {
             consumer_tag: tag.clone(),
             no_ack: subscription.mode == AckMode::Auto,
             is_of_topic: subscription.has_own_queue,
+            has_text_headers: true,
             arguments,
             ..Subscribe::default()
         }));

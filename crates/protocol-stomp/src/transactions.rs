@@ -8,7 +8,7 @@ use broker_core::{
 };
 use bytes::Bytes;
 use stomp_codec::Frame;
-use types::ShortStr;
+use types::{ShortStr, Timestamp};
 
 use crate::{StompConnection, acks::Covered, error::Error, headers};
 
@@ -18,12 +18,21 @@ const OPEN_MAX: usize = 1024;
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The weight of a frame, beside its content. Unit: bytes.
 const FRAME_BYTES: usize = 256;
+/// The silence after which a client is taken to wait for the receipts of its SEND frames. stomp-php gives up after 2 s.
+/// Unit: milliseconds.
+const PATIENCE_MS: u64 = 500;
 
 #[derive(Debug)]
 pub(crate) struct Transactions {
     open: BTreeMap<ShortStr, Vec<Action>>,
     charge: Charge,
     bytes_max: usize,
+    /// Where the SEND frames with a deferred receipt are: the transaction, and the first action that may have one.
+    deferred: BTreeMap<ShortStr, usize>,
+    /// When their receipts are sent, unless a frame comes first.
+    release_at: Option<Timestamp>,
+    /// Set once the client has waited for such a receipt.
+    is_client_waiting: bool,
 }
 
 #[derive(Debug)]
@@ -43,7 +52,14 @@ impl Action {
 
 impl Transactions {
     pub(crate) fn new(charge: Charge) -> Self {
-        Transactions { open: BTreeMap::new(), charge, bytes_max: BYTES_MAX }
+        Transactions {
+            open: BTreeMap::new(),
+            charge,
+            bytes_max: BYTES_MAX,
+            deferred: BTreeMap::new(),
+            release_at: None,
+            is_client_waiting: false,
+        }
     }
 
     /// Lowers their size limit to that of the client, which a quota may set.
@@ -53,6 +69,8 @@ impl Transactions {
 
     pub(crate) fn abort_all(&mut self) {
         self.open.clear();
+        self.deferred.clear();
+        self.release_at = None;
         self.charge.set(0);
     }
 
@@ -78,6 +96,9 @@ impl Transactions {
             ));
         }
         self.charge.set(self.charge.bytes() + action.bytes());
+        if matches!(action, Action::Publish(_, Some(_))) {
+            self.deferred.entry(name).or_insert(actions.len());
+        }
         actions.push(action);
         Ok(())
     }
@@ -85,8 +106,43 @@ impl Transactions {
     pub(crate) fn end(&mut self, frame: &Frame) -> Result<Vec<Action>, Error> {
         let name = name(frame)?;
         let actions = self.open.remove(&name).ok_or_else(|| error(&name, "is not open"))?;
+        self.deferred.remove(&name);
         self.charge.set(self.charge.bytes() - actions.iter().map(Action::bytes).sum::<usize>());
         Ok(actions)
+    }
+
+    /// Notes that the client has gone on.
+    pub(crate) fn note_frame(&mut self) {
+        self.release_at = None;
+    }
+
+    pub(crate) fn release_at(&self) -> Option<Timestamp> {
+        self.release_at
+    }
+
+    /// Takes the deferred receipts if the client waits for them. To be called when it has sent no further frame.
+    ///
+    /// A client that goes on to its COMMIT takes such a receipt as proof of the commit, and one that waits never commits
+    /// without it. The first silence tells them apart.
+    pub(crate) fn take_awaited(&mut self, now: Timestamp) -> Vec<Bytes> {
+        if self.deferred.is_empty() {
+            return Vec::new();
+        }
+        if !self.is_client_waiting && now < *self.release_at.get_or_insert_with(|| now.plus_ms(PATIENCE_MS)) {
+            return Vec::new();
+        }
+        self.is_client_waiting = true;
+        self.release_at = None;
+        let mut receipts = Vec::new();
+        for (name, first) in std::mem::take(&mut self.deferred) {
+            for action in self.open.get_mut(&name).into_iter().flat_map(|actions| &mut actions[first..]) {
+                if let Action::Publish(_, receipt) = action {
+                    receipts.extend(receipt.take());
+                }
+            }
+        }
+        self.charge.set(self.charge.bytes() - receipts.iter().map(Bytes::len).sum::<usize>());
+        receipts
     }
 
     pub(crate) fn are_any(&self) -> bool {
@@ -101,6 +157,7 @@ impl StompConnection {
             .iter()
             .any(|action| matches!(action, Action::Settle(covered, _) if self.wire.deliveries.is_void(*covered)))
         {
+            self.driver.core.client_mut().note_interruption();
             let text = "the transaction was rolled back: a message that it settles was settled outside of it";
             return Err(Error::new("Bad transaction", text));
         }

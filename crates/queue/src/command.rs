@@ -353,7 +353,8 @@ pub enum Command {
         /// Set if the delivery counts towards the delivery limit.
         failed: bool,
     },
-    /// Cancels the exclusive consumer of another session, and returns its messages. From data format 4 on. Reply: `Done`.
+    /// Tells the exclusive consumer of another session that it is [contested](crate::CancelReason::Contested). Data format 4
+    /// cancels it instead, and returns its messages. Reply: `Done`.
     Evict {
         /// The queue.
         queue: QueueId,

@@ -41,6 +41,9 @@ pub struct QueueConfig {
     pub grouping: Option<Box<Grouping>>,
     /// Set if neither consumers nor `basic.get` are given messages. From data format 4 on.
     pub is_paused: bool,
+    /// Set for the type `quorum`, in which priority 0 is below no priority, and a message that keeps coming back goes to the
+    /// tail. From data format 5 on.
+    pub is_quorum: bool,
 }
 
 /// How long a queue drops further messages with the [key](crate::DeduplicationKey) of one that it has taken.

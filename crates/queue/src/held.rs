@@ -17,6 +17,8 @@ const KEPT_PLACES_MAX: usize = 16 * 1024;
 
 /// Marks an interrupted message in the column of its priority.
 pub(crate) const INTERRUPTED: u64 = 256;
+/// Is added to that column for each counted return.
+pub(crate) const RETURNED: u64 = 512;
 
 /// A message by itself: held by a consumer, or loose in its lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +41,8 @@ pub(crate) struct Taken {
     pub(crate) redelivered: bool,
     /// Set once the broker has interrupted a delivery, which is not counted. From data format 5 on.
     pub(crate) is_interrupted: bool,
+    /// Its first returns, in a queue that then lets others pass it. From data format 5 on.
+    pub(crate) returns: u8,
 }
 
 const _: () = assert!(size_of::<Option<Taken>>() == 40);
@@ -62,9 +66,9 @@ impl Taken {
         ]
     }
 
-    /// Returns the priority, plus [`INTERRUPTED`] if it is.
+    /// Returns the priority, plus [`INTERRUPTED`] if it is, and [`RETURNED`] for each return.
     pub(crate) fn priority_and_flag(&self) -> u64 {
-        u64::from(self.priority) + if self.is_interrupted { INTERRUPTED } else { 0 }
+        u64::from(self.priority) + u64::from(self.is_interrupted) * INTERRUPTED + u64::from(self.returns) * RETURNED
     }
 
     /// Undoes [`Taken::to_row`].
@@ -80,7 +84,8 @@ impl Taken {
             delivery_count: number::narrow(count_and_flag / 2),
             priority: number::narrow(priority % INTERRUPTED),
             redelivered: count_and_flag % 2 == 1,
-            is_interrupted: priority >= INTERRUPTED,
+            is_interrupted: priority & INTERRUPTED != 0,
+            returns: number::narrow(priority / RETURNED),
         }
     }
 
@@ -96,6 +101,7 @@ impl Taken {
             priority: piece.priority,
             redelivered: false,
             is_interrupted: false,
+            returns: 0,
         }
     }
 
@@ -317,6 +323,7 @@ mod tests {
             priority,
             redelivered: false,
             is_interrupted: false,
+            returns: 0,
         }
     }
 

@@ -30,6 +30,7 @@ mod command;
 mod group_backlog;
 mod matcher;
 mod rebuild;
+mod skipped;
 mod table;
 
 use std::collections::BTreeMap;
@@ -273,7 +274,7 @@ impl DeliveryIndex {
         self.match_keys.with_first(position).map(|row| row.match_key)
     }
 
-    fn labelled(&self, position: u64) -> Option<LabelledMessage> {
+    pub(crate) fn labelled(&self, position: u64) -> Option<LabelledMessage> {
         self.labelled.with_first(position).next()
     }
 

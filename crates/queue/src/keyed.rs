@@ -109,6 +109,7 @@ impl Keyed {
             priority: 0,
             redelivered: false,
             is_interrupted: false,
+            returns: 0,
         };
         letters.add(&Portion::One(&message), DeathReason::Will, work.now);
         if let Some(change) = will.retained {

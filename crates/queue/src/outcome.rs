@@ -328,7 +328,7 @@ pub enum CancelReason {
         /// The queue, which the number of the consumer of `basic.get` does not tell.
         queue: QueueId,
     },
-    /// Another consumer waits for its client id. This one has not ended yet, and is to do so when its last requests are done.
+    /// Another consumer waits for its client id or its subscription. This one has not ended yet, and its protocol decides when it does.
     Contested,
     /// An operator has disconnected its client id.
     Disconnected,

@@ -88,8 +88,10 @@ pub(crate) struct Queue {
     pub(crate) marked: bool,
     /// Why the queue has ended; the machine then removes it.
     pub(crate) end: Option<EndReason>,
-    /// Set while it would have ended, but owes dead letters.
+    /// Set while it would have ended, but owes dead letters or awaits a commit.
     pub(crate) awaits_letters: bool,
+    /// The priority that messages with none or with 0 get until the queue is empty: that of the first of them.
+    pub(crate) plain_priority: Option<u8>,
     /// When the queue was last in use. Its time to expire counts from then, as long as it has no consumers.
     pub(crate) used_at: Timestamp,
     /// The time of the last `basic.get`. It is a hint for links, and no part of the replicated state.
@@ -194,6 +196,7 @@ impl Queue {
             marked: false,
             end: None,
             awaits_letters: false,
+            plain_priority: None,
             used_at: now,
             polled_at: Timestamp::default(),
             due_at: NEVER,

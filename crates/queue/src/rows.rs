@@ -69,7 +69,11 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// The rows whose first column is at least `first`, ascending.
     pub(crate) fn iter_from(&self, first: u64) -> impl Iterator<Item = [u64; N]> + '_ {
-        let key = (first, 0);
+        self.iter_from_key((first, 0))
+    }
+
+    /// The rows from a key on, ascending.
+    pub(crate) fn iter_from_key(&self, key: Key) -> impl Iterator<Item = [u64; N]> + '_ {
         let start = self.blocks.range(..=key).next_back().map_or(key, |(bound, _)| *bound);
         self.blocks.range(start..).flat_map(move |(_, block)| block.rows_from(block.count_below(key)))
     }

@@ -23,6 +23,7 @@
 //!          | next consumer's order (2), then in this order its
 //! config   = tag 7 | settings (2), unless they are the usual ones
 //! rare     = tag 53 | dropped offline | earlier duplicates | 1 or 0: it awaits its letters (5), unless all are zero
+//! plain    = tag 54 | the priority of messages with none or 0 (5), unless the queue is empty
 //! run      = tag 15 | offset, index and time, each - that of the run before | first slot | count | bytes | 1 or 0: it
 //!                  begins a segment; only in streams of data format 2
 //! place    = tag 8 | priority | position | expiry of the pieces that follow, unless they continue those before (2)
@@ -68,7 +69,8 @@
 //! fence    = tag 35 | node | serial (4)
 //! commits  = tag 36 | group | list of node and serial (4)
 //! list     = how many | items
-//! message  = position | index | slot | size | delivery count * 2 + redelivered | priority (2), + 256 if it was interrupted (5) | expiry (2)
+//! message  = position | index | slot | size | delivery count * 2 + redelivered | priority (2), + 256 if it was interrupted (5),
+//!                  + 512 for each counted return (5) | expiry (2)
 //! expiry   = time + 1, or 0 for never
 //! ```
 //! A (4) or (5) marks what came with that data format.
@@ -159,6 +161,7 @@ const TAG_NOT_READY: u8 = 50;
 const TAG_LABELLED: u8 = 51;
 const TAG_FORMAT: u8 = 52;
 const TAG_RARE: u8 = 53;
+const TAG_PLAIN_PRIORITY: u8 = 54;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

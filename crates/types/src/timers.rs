@@ -159,6 +159,11 @@ impl Timers {
         self.received = now;
     }
 
+    /// Returns how long no bytes have come; zero while they are not read. Unit: milliseconds.
+    pub fn silent_for_ms(&self, now: Timestamp) -> u64 {
+        if self.reading { now.0.saturating_sub(self.received.0) } else { 0 }
+    }
+
     /// Notes that bytes have been sent to the peer.
     pub fn sent(&mut self, now: Timestamp) {
         self.sent = now;

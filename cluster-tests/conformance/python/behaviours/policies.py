@@ -98,3 +98,20 @@ def invalid(t):
     path = f"policies/%2F/{t.name('policy')}"
     body = {"pattern": "^nothing$", "definition": {"max-length": -1}, "apply-to": "queues"}
     expect(call(t, "PUT", path, body)[0], 400, "status")
+
+
+@once("with rabbitmq-classic, a classic queue has no priorities and adds no header", http=True)
+def rabbitmq_classic(t):
+    queue = t.queue()
+    if b"quorate_version" in call(t, "GET", "overview")[1]:
+        policy(t, {"rabbitmq-classic": True})
+
+    def redelivered():
+        t.con.queue_purge(queue)
+        t.send(queue, "low", priority=1)
+        t.send(queue, "high", priority=9)
+        t.con.basic_reject(t.get(queue, ack=False).tag, requeue=True)
+        t.comes_to(queue, 2)
+        return t.get(queue)
+
+    t.until(lambda: (message := redelivered()).body == b"low" and not message.headers, "the first message, unchanged")

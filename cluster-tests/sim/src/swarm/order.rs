@@ -62,7 +62,17 @@ impl SwarmQueue {
     }
 
     fn keeps_order(&self) -> bool {
-        !self.is_on_cycle && self.policies.iter().all(|(_, policy)| !policy.contains_key("max-priority"))
+        let changes_priorities = ["max-priority", "rabbitmq-classic"];
+        let has_key = |key: &str| self.policies.iter().any(|(_, policy)| policy.contains_key(key));
+        !self.is_on_cycle && !changes_priorities.into_iter().any(has_key)
+    }
+
+    /// Returns whether a message that keeps coming back may go to the tail.
+    fn lets_others_pass(&self) -> bool {
+        self.values("queue-type").any(|kind| kind == "quorum")
+            && self.values("delivery-limit").any(|limit| limit == "-1")
+            && !self.has_one_consumer()
+            && !self.has_ordered_groups()
     }
 }
 
@@ -104,7 +114,7 @@ impl Order {
     /// Notes that the next settlement requeues a message. It must come again first, unless it waits or another consumer can take it.
     pub(crate) fn requeues(&mut self, settings: &SwarmQueue, id: Id, lane: Lane, prefetch: u16, is_exclusive: bool) {
         let is_alone = is_exclusive || settings.has_one_consumer();
-        let waits = settings.values("delayed-retry-type").next().is_some();
+        let waits = settings.values("delayed-retry-type").next().is_some() || settings.lets_others_pass();
         if (is_alone && !waits) || (settings.has_ordered_groups() && lane.group.is_some()) {
             let in_flight_up_to = self.settlements + u64::from(prefetch);
             self.given_back.insert(id, GivenBack { in_flight_up_to, overtaken_by: None });

@@ -32,6 +32,7 @@ const FEATURES: &[Feature] = &[
     Feature { share: 0.3, keys: &[("dead-letter-strategy", &["at-most-once", "at-least-once", "at-least-once"])] },
     Feature { share: 0.6, keys: &[("delivery-limit", &["-1", "0", "0", "1", "3"])] },
     Feature { share: 0.2, keys: &[("max-priority", &["0", "3"])] },
+    Feature { share: 0.1, keys: &[("rabbitmq-classic", &["true", "false"])] },
     Feature { share: 0.3, keys: &[("single-active-consumer", &["true", "true", "false"])] },
     Feature {
         share: 0.4,

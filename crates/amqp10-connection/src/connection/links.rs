@@ -73,6 +73,11 @@ impl Connection {
         self.in_session(link, |session, shared| session.report_flow(shared, link.serial, available, properties));
     }
 
+    /// Asks the client for the state of the link's session, which shows that it is alive.
+    pub fn ask_for_flow(&mut self, link: LinkId) {
+        self.in_session(link, Session::ask_for_flow);
+    }
+
     /// Tells the client that its outcome has taken effect.
     pub fn settle(&mut self, receipt: Receipt) {
         self.in_session(receipt.link, |session, shared| session.settle(shared, receipt));

@@ -23,6 +23,14 @@ impl Broker {
         }
     }
 
+    /// Returns the keys by which a queue is bound to an exchange; `None` if there is no such queue.
+    pub fn binding_keys(&self, vhost: &ShortStr, exchange: &ShortStr, queue: &ShortStr) -> Option<Vec<ShortStr>> {
+        let machine = self.read_metadata();
+        let queue = metadata::Destination::Queue(machine.queue(vhost.as_bytes(), queue.as_bytes())?.id);
+        let bindings = machine.bindings_between(vhost.as_bytes(), exchange, &queue);
+        Some(bindings.map(|binding| binding.routing_key.clone()).collect())
+    }
+
     /// Finds the way that a message would take if a client of this node published it; `None` when there is no such virtual
     /// host. Nothing is published. `fullness` says how full a queue is, if that is known.
     ///

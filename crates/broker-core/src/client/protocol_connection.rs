@@ -78,6 +78,11 @@ pub trait ProtocolConnection: fmt::Debug + Send {
     /// Returns whether the connection is over, so that the socket can be closed when the output is written.
     fn is_closed(&self) -> bool;
 
+    /// Returns whether the client of a connection that is over is the one to close the socket.
+    fn leaves_socket_to_client(&self) -> bool {
+        false
+    }
+
     /// Logs the end of the connection. `error` has broken its socket, if anything has.
     fn log_end(&self, error: Option<&io::Error>);
 

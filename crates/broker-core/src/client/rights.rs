@@ -26,6 +26,27 @@ impl Client {
             && !queues.iter().any(|queue| self.allows(Access::Read, Kind::Queue, queue))
     }
 
+    /// Returns whether the client is known to have no right to a queue.
+    pub fn lacks_queue(&self, queue: &ShortStr) -> bool {
+        [Access::Read, Access::Write, Access::Configure]
+            .into_iter()
+            .all(|access| self.lacks(access, Kind::Queue, queue))
+    }
+
+    /// Returns whether the client is known to have no right to bind a queue to an exchange.
+    pub fn lacks_binding(&self, exchange: &ShortStr, queue: &ShortStr) -> bool {
+        self.lacks(Access::Read, Kind::Exchange, exchange) || self.lacks(Access::Write, Kind::Queue, queue)
+    }
+
+    /// A back end is not asked, so its users lack nothing here.
+    fn lacks(&self, access: Access, kind: Kind, name: &ShortStr) -> bool {
+        if self.external.is_some() || self.has_all_rights {
+            return false;
+        }
+        let grants = self.services.grants(&self.user_name(), &self.vhost, self.variables().hosts);
+        !grants.is_some_and(|grants| grants.allows(access, kind, name.as_bytes()))
+    }
+
     /// Returns the current version of the tables, which includes changes of this client's own rights.
     pub(crate) fn tables_version(&self) -> TablesVersion {
         TablesVersion {

@@ -17,6 +17,8 @@ pub(crate) struct Settings {
     pub(crate) exchange: Option<ShortStr>,
     /// The routing key instead of the messages' own.
     pub(crate) routing_key: Option<ShortStr>,
+    /// Set if its letters get no delivery count.
+    pub(crate) is_rabbitmq_classic: bool,
     /// What cannot be delivered stays in the queue.
     pub(crate) at_least_once: bool,
 }
@@ -34,7 +36,7 @@ impl Settings {
             queue: &self.queue,
             reason: letter.reason.as_str(),
             time: letter.died_at,
-            delivery_count: letter.delivery_count,
+            delivery_count: if self.is_rabbitmq_classic { 0 } else { letter.delivery_count },
             exchange,
             routing_key: self.routing_key.as_ref(),
         };
@@ -52,6 +54,7 @@ impl Settings {
             queue: queue.name.clone(),
             exchange: if queue.is_state() { None } else { Some(effective.dead_letter_exchange?) },
             routing_key: effective.dead_letter_routing_key,
+            is_rabbitmq_classic: effective.is_rabbitmq_classic,
             at_least_once: effective.dead_letter_strategy == DeadLetterStrategy::AtLeastOnce,
         })
     }

@@ -10,6 +10,7 @@ mod browse;
 mod cancel;
 mod consume;
 pub(crate) mod consumer;
+mod count;
 mod credit;
 mod deliver;
 mod direct_reply;
@@ -58,6 +59,8 @@ pub(crate) struct Consuming {
     pub(crate) prefetch: u16,
     /// Shared by the consumers of the channel; zero: no limit.
     pub(crate) shared_prefetch: u16,
+    /// Set while all consumers are in `credit_due`, since a settlement has made room under the shared prefetch.
+    has_shared_room: bool,
     gets: Gets,
     /// Consumers without acknowledgements whose deliveries the session is about to settle.
     settling_soon: BTreeSet<u32>,

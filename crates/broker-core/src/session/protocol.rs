@@ -48,7 +48,7 @@ pub trait Protocol {
     /// failure or the consumer's end follows.
     fn taken_over(&mut self, _channel: u16) {}
 
-    /// Asks the session to carry out the requests that have arrived, and to close: another waits for its client id.
+    /// Says that another session waits for its client id or its exclusive consumer. Nothing has ended yet.
     fn contested(&mut self, _channel: u16) {}
 
     /// Reports that a consumer is about to end because the node with its queue in memory is down.

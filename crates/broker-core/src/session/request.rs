@@ -324,7 +324,8 @@ pub struct Subscribe {
     pub no_ack: bool,
     /// Set to be the queue's only consumer.
     pub exclusive: bool,
-    /// Set to end the exclusive consumer of another session first. Needs data format 4.
+    /// Set to tell the exclusive consumer of another session that it is [contested](crate::Protocol::contested). Needs data format 4,
+    /// in which that consumer is ended instead.
     pub takes_over: bool,
     /// The consumer's arguments, such as `x-priority` and `x-stream-offset`. A queue keeps what `x-selector` does not match.
     pub arguments: FieldTable,
@@ -338,6 +339,8 @@ pub struct Subscribe {
     pub selector: Option<Arc<Selector>>,
     /// Set if the queue is its own subscription to a topic. A selector in its arguments then drops the other messages too.
     pub is_of_topic: bool,
+    /// Set if its protocol has only text in headers, which a selector in its arguments then reads as numbers and booleans too.
+    pub has_text_headers: bool,
 }
 
 /// Chooses messages by their content and their publisher.

@@ -159,7 +159,7 @@ async fn replies_come_to_a_client_that_holds_as_much_as_it_may() {
 
 /// kombu takes us for a broker that follows the specification, since we are not RabbitMQ.
 #[tokio::test]
-async fn a_prefetch_that_celery_raises_reaches_its_consumers() {
+async fn a_prefetch_that_celery_raises_is_that_of_its_channel() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect_as(&broker, &[("product", "py-amqp")]).await;
     with_messages(&mut client, "a", 20).await;
@@ -169,9 +169,11 @@ async fn a_prefetch_that_celery_raises_reaches_its_consumers() {
         client.send(1, consume(queue, queue));
     }
     assert_eq!(deliveries(&mut client).await, 8, "each has its own");
-    client.qos(5, false).await;
-    assert_eq!(deliveries(&mut client).await, 2);
-    client.qos(4, false).await;
+    client.qos(9, false).await;
+    assert_eq!(deliveries(&mut client).await, 1, "a change is meant for the channel");
+    let ready = client.declare("a").await.message_count + client.declare("b").await.message_count;
+    assert_eq!(ready, 30, "only one more is assigned to the channel");
+    client.qos(8, false).await;
     client.ack(1, false);
     assert_eq!(deliveries(&mut client).await, 0);
     client.ack(2, false);
@@ -195,4 +197,19 @@ async fn what_a_global_prefetch_keeps_back_returns_uncounted_when_the_channel_en
     let heard = client.hear().await;
     assert!(matches!(heard.method, Method::BasicGetOk(_)));
     assert_eq!(heard.properties.headers, None, "a delivery that the client never saw has not failed");
+}
+
+#[tokio::test]
+async fn a_reply_without_an_ack_passes_the_limit_that_celery_has_changed() {
+    let (_fake, broker) = Fake::start();
+    let mut client = Client::connect_as(&broker, &[("product", "py-amqp")]).await;
+    with_messages(&mut client, "tasks", 5).await;
+    client.qos(1, false).await;
+    client.send(1, consume("tasks", "tasks"));
+    assert_eq!(deliveries(&mut client).await, 1);
+    client.qos(2, false).await;
+    assert_eq!(deliveries(&mut client).await, 1);
+    with_messages(&mut client, "replies", 1).await;
+    client.send(1, basic::Consume { no_ack: true, ..consume("replies", "replies") });
+    assert_eq!(deliveries(&mut client).await, 1);
 }

@@ -81,8 +81,8 @@ struct Migration<'a> {
     skipped: Skipped,
     /// The queues that the operator has named as delay queues.
     delay_pattern: Option<Expression>,
-    /// Set if this cluster takes the policy key `max-priority`.
-    can_keep_order: bool,
+    /// The policy keys by which queues behave as on RabbitMQ, as far as this cluster takes them.
+    order_keys: Option<serde_json::Value>,
     /// Set if a node of this cluster has refused the newer keys of shovels.
     has_older_nodes: AtomicBool,
 }
@@ -115,7 +115,7 @@ fn act_on(
         old: Old::connect(options)?,
         vhost,
         skipped: Skipped::load(client, vhost, &options.skip)?,
-        can_keep_order: fifo::is_available(&client.get("feature-flags")?),
+        order_keys: fifo::available_keys(&client.get("feature-flags")?),
         delay_pattern: delay_pattern.context("--delay-queues is not a valid pattern")?,
         has_older_nodes: AtomicBool::new(false),
     };

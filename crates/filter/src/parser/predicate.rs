@@ -89,6 +89,7 @@ impl Parser<'_> {
 
     fn list_item(&mut self) -> Parsed {
         match self.dialect {
+            Dialect::Jms if self.is_text => self.sum(),
             Dialect::Jms => self.string().map(|text| Expression::Literal(Literal::Bytes(text.into_bytes().into()))),
             Dialect::Sql => self.sum(),
         }
@@ -129,6 +130,7 @@ impl Parser<'_> {
     /// Checks that an operand can have a type that the dialect orders.
     fn check_ordered(&self, operand: &Expression, start: usize) -> Result<(), ExpressionError> {
         match (operand.static_type(), self.dialect) {
+            (Some(Type::String), _) if self.is_text => Ok(()),
             (_, Dialect::Jms) => self.check(operand, Type::Number, start),
             (Some(Type::Boolean), Dialect::Sql) => Err(self.error(Expected("a number or a string"), start)),
             (_, Dialect::Sql) => Ok(()),

@@ -11,6 +11,7 @@ mod model;
 mod properties;
 mod property_filters;
 mod sql;
+mod text;
 
 use bytes::BytesMut;
 use filter::{ExpressionError, Filter};

@@ -25,8 +25,8 @@ const INTEGER_KEYS: [&str; 19] = [
     "stream-max-segment-size-bytes",
     "target-group-size",
 ];
-/// The queue argument whose value is true or false.
-const FLAG_KEY: &str = "single-active-consumer";
+/// The keys whose values are true or false.
+const FLAG_KEYS: [&str; 2] = [metadata::RABBITMQ_CLASSIC, "single-active-consumer"];
 
 /// Returns the integer that a value stands for.
 pub(super) fn integer(value: &Value) -> Option<i64> {
@@ -53,7 +53,9 @@ pub(super) fn settings(mut table: FieldTable) -> FieldTable {
             FieldValue::LongStr(text) if is_integer => {
                 String::from_utf8_lossy(text).trim().parse().ok().map(FieldValue::I64)
             }
-            FieldValue::LongStr(text) if key == FLAG_KEY => flag(&String::from_utf8_lossy(text)).map(FieldValue::Bool),
+            FieldValue::LongStr(text) if FLAG_KEYS.contains(&key) => {
+                flag(&String::from_utf8_lossy(text)).map(FieldValue::Bool)
+            }
             _ => None,
         };
         if let Some(typed) = typed {

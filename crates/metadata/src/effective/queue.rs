@@ -54,7 +54,13 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         let own = of_session(argument).and_then(FieldValue::as_i64).and_then(|limit| u64::try_from(limit).ok());
         count(&sources, names).into_iter().chain(own).min()
     };
+    let is_rabbitmq_classic = queue.declared_type == QueueType::Classic
+        && !queue.is_state()
+        && !is_session
+        && applied.and_then(|applied| applied.value(super::RABBITMQ_CLASSIC)) == Some(&FieldValue::Bool(true));
+    let max_priority = max_priority(&ordering).or_else(|| is_rabbitmq_classic.then_some(0));
     QueueSettings {
+        is_rabbitmq_classic,
         drops_qos0_offline: of_session(subscriptions::SESSION_QUEUES_QOS0) == Some(&FieldValue::Bool(false)),
         message_ttl_ms: milliseconds(&sources, MESSAGE_TTL, i64::min),
         expires_ms: milliseconds(&sources, EXPIRES, i64::min).filter(|ms| *ms > 0),
@@ -65,8 +71,8 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         dead_letter_exchange,
         dead_letter_strategy: strategy.unwrap_or(DeadLetterStrategy::AtMostOnce),
         dead_letter_fallback: strategy.err(),
-        max_priority: max_priority(&ordering),
-        is_priority_by_policy: max_priority(&ordering).is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
+        max_priority,
+        is_priority_by_policy: max_priority.is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
         delivery_limit: delivery_limit(&ordering, queue.declared_type),
         delayed_retry: delayed_retry(&ordering),

@@ -30,7 +30,7 @@ const GREATEST: Option<Merge> = Some(Merge::Greatest);
 const DELIVERY_LIMIT: Option<Merge> = Some(Merge::DeliveryLimit);
 const OPERATORS: Option<Merge> = Some(Merge::Operators);
 
-const KEYS: [Key; 40] = [
+const KEYS: [Key; 41] = [
     Key(senders::VIEW, OPERATORS, is_view, "is not a valid sender identity: off, user-id, headers or signed"),
     Key(senders::REQUIRED, OPERATORS, is_origin, "is neither a list of users nor such lists by routing key pattern"),
     Key("alternate-exchange", None, is_text, "is not a valid alternate exchange name"),
@@ -44,6 +44,7 @@ const KEYS: [Key; 40] = [
     Key("max-in-memory-length", LEAST, is_not_negative, "is not a valid maximum memory in bytes"),
     Key("max-in-memory-bytes", LEAST, is_not_negative, "is not a valid maximum memory in bytes"),
     Key("max-priority", LEAST, is_priority, "is not a valid maximum priority: 0 to 31"),
+    Key(crate::RABBITMQ_CLASSIC, OPERATORS, is_flag, "is neither true nor false"),
     Key("overflow", OPERATORS, is_overflow, "is not a valid overflow value"),
     Key("delivery-limit", DELIVERY_LIMIT, is_integer, "is not a valid delivery limit"),
     Key("consumer-timeout", None, is_not_negative, "is not a valid consumer timeout"),
@@ -154,6 +155,10 @@ fn is_text(value: &FieldValue) -> bool {
 
 fn is_integer(value: &FieldValue) -> bool {
     value.as_i64().is_some()
+}
+
+fn is_flag(value: &FieldValue) -> bool {
+    matches!(value, FieldValue::Bool(_))
 }
 
 fn is_priority(value: &FieldValue) -> bool {

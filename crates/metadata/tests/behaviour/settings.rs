@@ -85,6 +85,7 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         dead_letter_fallback: None,
         max_priority: None,
         is_priority_by_policy: false,
+        is_rabbitmq_classic: false,
         single_active_consumer: false,
         delivery_limit: None,
         delayed_retry: None,

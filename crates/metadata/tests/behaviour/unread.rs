@@ -25,7 +25,7 @@ fn sample(key: &str) -> (FieldValue, &'static [&'static str]) {
         "dead-letter-routing-key" => (text("k"), &["dead-letter-exchange"]),
         "dead-letter-strategy" => (text("at-least-once"), &["dead-letter-exchange", "overflow"]),
         "overflow" => (text("reject-publish"), &[]),
-        "single-active-consumer" | "message-deduplication" => (FieldValue::Bool(true), &[]),
+        "single-active-consumer" | "message-deduplication" | "rabbitmq-classic" => (FieldValue::Bool(true), &[]),
         "cache-size" | "cache-ttl" => (FieldValue::I64(16), &["message-deduplication"]),
         "deduplication-key" => (text("message_id"), &["message-deduplication"]),
         "deduplication-header" | "deduplication-scope" => (text("queue"), &["message-deduplication"]),

@@ -124,7 +124,7 @@ impl Config {
         let product = &self.product;
         let properties = [
             ("product", if product.is_name_set { &product.name } else { "RabbitMQ" }),
-            ("version", if product.is_version_set { &product.version } else { &product.rabbitmq_version }),
+            ("version", product.announced_version()),
             ("platform", concat!("Quorate ", env!("CARGO_PKG_VERSION"))),
             ("node", &self.node.name),
             ("cluster_name", &self.cluster.name),

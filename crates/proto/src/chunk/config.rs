@@ -47,6 +47,7 @@ pub(super) fn config_to_wire(config: &QueueConfig) -> wire::QueueConfig {
         single_active_consumer: config.single_active_consumer,
         auto_delete: config.auto_delete,
         is_paused: config.is_paused,
+        is_quorum: config.is_quorum,
         delivery_limit: config.delivery_limit,
         retry: retry.into(),
         grouping: config.grouping.as_deref().map(|&Grouping { ref key, is_ordered, is_fair }| WireGrouping {
@@ -101,6 +102,7 @@ pub(super) fn config_from_wire(config: wire::QueueConfig) -> Result<QueueConfig,
         single_active_consumer: config.single_active_consumer,
         auto_delete: config.auto_delete,
         is_paused: config.is_paused,
+        is_quorum: config.is_quorum,
         delivery_limit: config.delivery_limit,
         delayed_retry: kind.map(|kind| DelayedRetry { kind, min_ms: config.retry_min_ms, max_ms: config.retry_max_ms }),
         deduplication: config

@@ -97,3 +97,20 @@ fn interruptions_doubts_and_kept_locks_are_written_and_read_as_ever() {
     assert_eq!((stats.ready, stats.unacked, machine.stats(offline).unwrap().offline), (1, 1, 2));
     assert_eq!(machine.data_format(), DataFormat::V5);
 }
+
+#[test]
+fn the_returns_of_a_quorum_queue_are_written_and_read_as_ever() {
+    let (queue, session) = (QueueId(1), SessionId { node: NodeId(1), serial: 1 });
+    let runs = vec![EnqueueRun { queue, count: 1, ..EnqueueRun::default() }];
+    let commands = vec![
+        Command::AdoptFormat(DataFormat::V5),
+        Command::CreateQueue { queue, config: QueueConfig { is_quorum: true, ..QueueConfig::default() } },
+        Command::Attach { queue, number: 1, options: ConsumerOptions { prefetch: 9, ..ConsumerOptions::default() } },
+        Command::Enqueue(Enqueue { first_slot: 0, sizes: vec![7], runs, source: None }),
+        Command::Inspect { queue },
+        Command::Return { queue, number: 1, ranges: vec![SeqRange::one(1)], failed: false },
+    ];
+    let machine = golden_entry("format-5-returns.bin", Chunk { slots: 1, session, commands, ..Chunk::default() });
+    assert!(machine.config(queue).unwrap().is_quorum);
+    assert_eq!(machine.stats(queue).unwrap().returned, 1);
+}

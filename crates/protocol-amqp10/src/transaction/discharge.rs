@@ -110,7 +110,7 @@ impl Amqp10Connection {
 
     fn enlist(&mut self, channel: u16, settlement: &Settlement) -> bool {
         let Some((holder, settled)) = self.deliveries_of(settlement) else { return false };
-        let disposition = self.disposition_of(&settlement.outcome);
+        let disposition = self.disposition_of(settlement.link, &settlement.outcome);
         self.core.enlist(channel, holder, disposition, settled)
     }
 
@@ -130,7 +130,7 @@ impl Amqp10Connection {
         }
         for settlement in std::mem::take(&mut discharge.enlisted) {
             if let Some((holder, settled)) = self.deliveries_of(&settlement) {
-                let disposition = self.disposition_of(&settlement.outcome);
+                let disposition = self.disposition_of(settlement.link, &settlement.outcome);
                 self.core.settled_by_commit(holder, disposition, settled);
                 self.wire.note_settled(holder, settled.range.count());
             }
@@ -138,7 +138,7 @@ impl Amqp10Connection {
         }
         for (link, settlements) in others {
             for one in &settlements {
-                self.settle(link, [one.seqs], self.disposition_of(&one.outcome), true);
+                self.settle(link, [one.seqs], self.disposition_of(link, &one.outcome), true);
             }
             self.await_link(id, link, Call::Commit, Self::end_after_links);
             settlements.into_iter().for_each(|one| self.conclude(one));

@@ -5,16 +5,24 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
+use capabilities::{Capability, DataFormat};
 use types::{ConsumerKey, Timestamp};
 
-use super::{DeliveryIndex, MATCH_ALL, MessageKey, Row, Table};
+use super::{DeliveryIndex, MATCH_ALL, MessageKey, Row, Table, skipped::Skipped};
 use crate::{consumers::Consumer, steps::step};
 
-/// A consumer gets nothing that lies behind this many messages which it has declined, since each delivery skips them.
+/// In data format 4, a consumer gets nothing that lies behind this many messages which it has declined.
 const DECLINED_MAX: usize = 1024;
 
 /// The position of a message, and a consumer that has declined it.
 type Refusals = BTreeSet<(u64, ConsumerKey)>;
+
+/// Finds the offers that consumers have not declined.
+struct Search<'a> {
+    refusals: &'a Refusals,
+    /// `None` in data format 4.
+    skipped: Option<Skipped>,
+}
 
 /// The offers and the ready consumers, both by match key. A snapshot has neither.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +32,7 @@ pub(super) struct Matcher {
     pub(super) ready_consumers: BTreeSet<(u64, ReadyConsumer)>,
     /// The match keys that may have both an offer and a ready consumer. Empty between log entries.
     pub(super) pending_keys: BTreeSet<u64>,
+    skipped: Skipped,
 }
 
 /// A message that can be delivered now to a consumer with this match key. Rows are sorted by match key, then by rank.
@@ -95,6 +104,7 @@ impl Subscriber {
 impl Matcher {
     pub(super) fn add_offer(&mut self, match_key: u64, rank: u64, position: u64) {
         self.offers.insert(Offer { match_key, rank, position });
+        self.skipped.note_added(match_key, rank);
         if !self.pending_keys.contains(&match_key) && self.consumers_of(match_key).next().is_some() {
             self.pending_keys.insert(match_key);
         }
@@ -102,6 +112,7 @@ impl Matcher {
 
     pub(super) fn remove_offer(&mut self, match_key: u64, rank: u64) {
         self.offers.remove((match_key, rank));
+        self.skipped.note_removed(match_key, rank);
     }
 
     fn add_consumer(&mut self, match_key: u64, consumer: ReadyConsumer) {
@@ -202,15 +213,28 @@ impl DeliveryIndex {
         self.matcher.pending_keys.clear();
     }
 
+    /// To be called when refusals are forgotten.
+    pub(crate) fn forget_skipped(&mut self) {
+        self.matcher.skipped = Skipped::default();
+    }
+
     /// Returns the next consumer to serve, and the position of its message.
-    pub(crate) fn next_match(&mut self, refusals: &Refusals) -> Option<(ConsumerKey, u64)> {
+    pub(crate) fn next_match(&mut self, refusals: &Refusals, format: DataFormat) -> Option<(ConsumerKey, u64)> {
+        let skipped = format.has(Capability::ManyDeclined).then(|| std::mem::take(&mut self.matcher.skipped));
+        let mut search = Search { refusals, skipped };
+        let found = self.find_match(&mut search);
+        self.matcher.skipped = search.skipped.unwrap_or_default();
+        found
+    }
+
+    fn find_match(&mut self, search: &mut Search<'_>) -> Option<(ConsumerKey, u64)> {
         while let Some(&match_key) = self.matcher.pending_keys.first() {
             if self.matcher.has_offer(match_key)
-                && let Some(mut found) = self.first_match(match_key, refusals)
+                && let Some(mut found) = self.first_match(match_key, search)
             {
                 // Without selectors, all consumers that can take a message are listed under the same match key.
                 while !self.columns.is_empty()
-                    && let Some(better) = self.better_match(found, refusals)
+                    && let Some(better) = self.better_match(found, search)
                 {
                     found = better;
                 }
@@ -225,7 +249,7 @@ impl DeliveryIndex {
 
     /// Returns the position of the next message for a session's `basic.get`.
     pub(crate) fn next_for_getter(&self, order: u64) -> Option<u64> {
-        self.first_offer(order, &[MATCH_ALL], |_| true)
+        best_offer(order, &[MATCH_ALL], |match_key| self.matcher.offers.with_first(match_key).next())
     }
 
     /// Returns a consumer like this one that has capacity, if no free group is left for it.
@@ -238,13 +262,13 @@ impl DeliveryIndex {
     }
 
     /// Returns the first ready consumer under a match key that has a message to take, and the position of that message.
-    fn first_match(&self, match_key: u64, refusals: &Refusals) -> Option<(ReadyConsumer, u64)> {
+    fn first_match(&self, match_key: u64, search: &mut Search<'_>) -> Option<(ReadyConsumer, u64)> {
         self.matcher.consumers_of(match_key).find_map(|consumer| {
             // Ready consumers are subscribers, unless a damaged snapshot gave two consumers the same order. A restore does not
             // check that for a queue that gets its index later.
             let Subscriber { key, match_keys, .. } = self.subscribers.get(&consumer.order)?;
-            let accepts = |position| !refusals.contains(&(position, *key));
-            Some((consumer, self.first_offer(consumer.order, match_keys, accepts)?))
+            let first = |match_key| search.first_offer(&self.matcher.offers, match_key, consumer.order, *key);
+            Some((consumer, best_offer(consumer.order, match_keys, first)?))
         })
     }
 
@@ -252,7 +276,7 @@ impl DeliveryIndex {
     fn better_match(
         &self,
         (consumer, position): (ReadyConsumer, u64),
-        refusals: &Refusals,
+        search: &mut Search<'_>,
     ) -> Option<(ReadyConsumer, u64)> {
         let is_contested = |match_key: &u64| {
             self.matcher.consumers_of(*match_key).next().is_some_and(|first| first < consumer)
@@ -260,17 +284,46 @@ impl DeliveryIndex {
         };
         let match_keys = self.match_keys_of(position).chain([MATCH_ALL]).filter(is_contested);
         match_keys
-            .filter_map(|match_key| self.first_match(match_key, refusals))
+            .filter_map(|match_key| self.first_match(match_key, search))
             .min()
             .filter(|(other, _)| *other < consumer)
     }
+}
 
-    /// Returns the position of the best offer that a consumer accepts, among those it wants and those of its own groups.
-    fn first_offer(&self, consumer: u64, wanted: &[u64], accepts: impl Fn(u64) -> bool) -> Option<u64> {
-        let first = |match_key| {
-            self.matcher.offers.with_first(match_key).take(DECLINED_MAX).find(|offer| accepts(offer.position))
+impl Search<'_> {
+    /// Returns the first offer under a match key that a consumer has not declined.
+    fn first_offer(&mut self, offers: &Table<Offer, 3>, match_key: u64, order: u64, key: ConsumerKey) -> Option<Offer> {
+        let accepts = |offer: &Offer| {
+            step();
+            !self.refusals.contains(&(offer.position, key))
         };
-        let firsts = wanted.iter().copied().chain([owner_key(consumer)]).filter_map(first);
-        firsts.min_by_key(|offer| offer.rank).map(|offer| offer.position)
+        let first = offers.with_first(match_key).next()?;
+        if self.refusals.is_empty() || accepts(&first) {
+            return Some(first);
+        }
+        let Some(skipped) = &mut self.skipped else {
+            return offers.with_first(match_key).take(DECLINED_MAX).find(accepts);
+        };
+        let passed = skipped.of(match_key, order);
+        while let Some(&rank) = passed.unseen.first() {
+            let offer = offers.starting_at((match_key, rank)).next();
+            if let Some(offer) = offer.filter(|offer| offer.rank == rank && accepts(offer)) {
+                return Some(offer);
+            }
+            passed.unseen.pop_first();
+        }
+        for offer in offers.starting_at((match_key, passed.below)) {
+            if accepts(&offer) {
+                return Some(offer);
+            }
+            passed.below = offer.rank.saturating_add(1);
+        }
+        None
     }
+}
+
+/// Returns the position of the best of the first offers under the keys that a consumer wants, and that of its own groups.
+fn best_offer(consumer: u64, wanted: &[u64], first: impl FnMut(u64) -> Option<Offer>) -> Option<u64> {
+    let firsts = wanted.iter().copied().chain([owner_key(consumer)]).filter_map(first);
+    firsts.min_by_key(|offer| offer.rank).map(|offer| offer.position)
 }

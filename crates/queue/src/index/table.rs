@@ -45,6 +45,11 @@ impl<R: Row<N>, const N: usize> Table<R, N> {
         self.rows.with_first(first).map(R::unpack)
     }
 
+    /// Returns the rows with the key's first number, from its second on.
+    pub(crate) fn starting_at(&self, key: Key) -> impl Iterator<Item = R> + '_ {
+        self.rows.iter_from_key(key).take_while(move |row| row[0] == key.0).map(R::unpack)
+    }
+
     /// Adds a row. Returns false, and changes nothing, if there is one with the same first two numbers.
     #[inline]
     pub(crate) fn insert(&mut self, row: R) -> bool {

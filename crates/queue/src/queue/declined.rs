@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use capabilities::Capability;
 use types::ConsumerKey;
 
 use super::{Queue, Work};
-use crate::{Delivery, held::Taken, lanes::Lanes};
+use crate::{Delivery, held::Taken, lanes::Lanes, number};
 
-/// The most refusals that a queue remembers. Beyond that a consumer may get a message again that another has had since.
+/// The most refusals that a queue without an index remembers. Beyond that a consumer may get a message again that another has had since.
 const REFUSALS_MAX: usize = 16 * 1024;
 /// Each command looks at all sets of consumers. Beyond this number, a message waits for a new consumer.
 const SETS_MAX: usize = 64;
@@ -34,10 +35,17 @@ impl Declined {
 
 impl Queue {
     /// Notes that an attached consumer does not want a message again.
-    pub(super) fn note_refusal(&mut self, message: &Taken, consumer: ConsumerKey) {
+    pub(super) fn note_refusal(&mut self, message: &Taken, consumer: ConsumerKey, work: &Work<'_>) {
+        let possible = (self.ready() + self.unacked).saturating_mul(u64::from(self.consumers.attached()));
         let declined = self.declined.get_or_insert_default();
-        if declined.refusals.len() >= REFUSALS_MAX {
-            declined.refusals.pop_first();
+        let surplus = declined.refusals.len().checked_sub(REFUSALS_MAX);
+        match self.index.as_ref().filter(|_| work.format.has(Capability::ManyDeclined)) {
+            // Only its refusal keeps such a message from the consumer, so it lasts as long as the message.
+            Some(index) if surplus.is_some_and(|surplus| number::count(surplus) >= possible) => {
+                declined.refusals.retain(|(position, _)| index.labelled(*position).is_some());
+            }
+            None if surplus.is_some() => _ = declined.refusals.pop_first(),
+            Some(_) | None => {}
         }
         declined.refusals.insert((message.position, consumer));
     }
@@ -118,7 +126,11 @@ impl Queue {
     /// Forgets the refusals of the consumers for which `is_meant` holds.
     pub(super) fn forget_refusals(&mut self, is_meant: impl Fn(ConsumerKey) -> bool) {
         let Some(mut declined) = self.declined.take() else { return };
+        let before = declined.refusals.len();
         declined.refusals.retain(|(_, consumer)| !is_meant(*consumer));
+        if let Some(index) = self.index.as_mut().filter(|_| declined.refusals.len() < before) {
+            index.forget_skipped();
+        }
         let affected = declined.waiting.keys().filter(|excluded| excluded.iter().copied().any(&is_meant));
         let affected: Vec<_> = affected.cloned().collect();
         for mut excluded in affected {

@@ -4,7 +4,7 @@ use capabilities::Capability;
 use types::MessageRef;
 
 use super::{Queue, Work, unlimited_budget};
-use crate::{EnqueueOptions, Offline, Overflow, QueueConfig, SlotRange, backlog::Piece, machine::NEVER};
+use crate::{EnqueueOptions, Offline, Overflow, QueueConfig, SlotRange, backlog::Piece, lanes::Lanes, machine::NEVER};
 
 /// The highest priority in a queue without `max_priority`, as in RabbitMQ's quorum queues.
 const PRIORITY_MAX: u8 = 31;
@@ -96,7 +96,7 @@ impl Queue {
             self.touch(start.max(self.used_at));
         }
         let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| start.plus_ms(ttl_ms));
-        let priority = self.config.effective_priority(options.priority);
+        let priority = self.priority_of(options.priority, work);
         let pieces = pieces.map(|piece| Piece { expires_at, priority, ..piece });
         if options.delay.due(work.now) > work.now {
             // The time to live begins when the delay ends.
@@ -128,6 +128,26 @@ impl Queue {
                 self.append(piece);
             }
         }
+    }
+
+    /// Returns the priority of a new message. Some clients send 0 where others send nothing, so a classic queue keeps those in
+    /// order with each other. A program that sends only one of the two sees no difference.
+    fn priority_of(&mut self, asked: Option<u8>, work: &Work<'_>) -> u8 {
+        let priority = self.config.effective_priority(asked);
+        if self.is_empty() {
+            self.plain_priority = None;
+        }
+        // A policy may come while such messages wait, and must not reorder them.
+        let is_declared = self.config.max_priority.is_some() && !self.config.is_priority_by_policy;
+        let is_plain = asked.unwrap_or(0) == 0 && !is_declared && !self.config.is_quorum;
+        if !is_plain || !work.format.has(Capability::JoinedPriorities) {
+            return priority;
+        }
+        // The messages of an older format have left no note.
+        let has_zero = |lanes: &Lanes| lanes.descending().any(|lane| lane.backlog.priority() == 0);
+        let first = || if self.all_lanes().any(has_zero) { 0 } else { priority };
+        let plain = self.plain_priority.unwrap_or_else(first);
+        *self.plain_priority.insert(plain)
     }
 
     /// Returns the time to live of a message that has its own. Unit: milliseconds.

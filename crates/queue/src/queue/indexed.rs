@@ -140,7 +140,9 @@ impl Queue {
         }
         let none = BTreeSet::new();
         let mut served = Vec::new();
-        while let Some((key, position)) = index.next_match(self.declined.as_ref().map_or(&none, |all| &all.refusals)) {
+        while let Some((key, position)) =
+            index.next_match(self.declined.as_ref().map_or(&none, |all| &all.refusals), work.format)
+        {
             let slot = self.consumers.find(&key).expect("a subscriber is attached");
             let order = self.consumers.get(slot).order;
             let message = index.deliver(position, order).expect("an offered message is ready");

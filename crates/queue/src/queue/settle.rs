@@ -6,6 +6,9 @@ use types::{ConsumerKey, SeqRange};
 use super::{Queue, Work, death::bury, delayed::retry_at};
 use crate::{DeathReason, Reference, SettlementKind, held::Taken, lanes::Portion, machine::NEVER};
 
+/// The number of times that a message returns to its position in a queue that lets others pass it.
+const RETURNS_MAX: u8 = 3;
+
 /// Tells a queue what to do with messages that a consumer has given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -134,12 +137,33 @@ impl Queue {
         {
             self.lower_due(due);
             self.delayed.get_or_insert_default().park(due, message, false);
+        } else if matches!(verdict, Verdict::Return { .. }) && self.lets_others_pass(work) {
+            self.lower_due(message.expires_at);
+            self.count_return(message);
         } else {
             if matches!(verdict, Verdict::Decline { .. }) && self.is_attached(&consumer) {
-                self.note_refusal(&message, consumer);
+                self.note_refusal(&message, consumer, work);
             }
             self.lower_due(message.expires_at);
             self.make_ready(message);
         }
+    }
+
+    /// Returns whether nothing else keeps a message that always fails from holding up the queue, and no order forbids passing it.
+    fn lets_others_pass(&self, work: &Work<'_>) -> bool {
+        let config = &self.config;
+        let is_ordered =
+            config.single_active_consumer || config.grouping.as_ref().is_some_and(|groups| groups.is_ordered);
+        config.is_quorum && config.delivery_limit.is_none() && !is_ordered && !work.is_node_loss
+    }
+
+    /// Makes a returned message ready: at its position, or at the tail if it has come back too often.
+    fn count_return(&mut self, message: Taken) {
+        if message.returns < RETURNS_MAX {
+            return self.make_ready(Taken { returns: message.returns + 1, ..message });
+        }
+        self.forget_labels(message.position);
+        self.lanes.insert(Taken { position: self.next_position, ..message });
+        self.next_position += 1;
     }
 }

@@ -128,3 +128,28 @@ fn the_messages_of_another_consumer_cost_a_cancel_and_a_purge_nothing() {
     });
     assert!(small > 0 && large <= small * 3 / 2, "{small} steps, and {large} beside ten times as many messages");
 }
+
+#[test]
+fn declined_messages_hold_up_no_other_and_cost_a_delivery_nothing() {
+    let [small, large] = [2000, 20_000].map(|count| {
+        let mut group = Group::new(QueueConfig::default());
+        group.run(0, Command::AdoptFormat(capabilities::Capability::ManyDeclined.format()));
+        let selector = Box::new(Selector { column: Bytes::from_static(b"id"), values: vec![hash(0)] });
+        group.run(1, Command::AttachSelective { queue: QUEUE, number: 1, options: prefetch(100), selector });
+        group.publish_labelled(count, |_| 0);
+        for _ in 0..count / 100 {
+            group.run(1, Command::Decline { queue: QUEUE, number: 1, ranges: everything(), failed: false });
+        }
+        group.restart();
+        let deliver = |group: &mut Group| {
+            group.publish_labelled(1, |_| 0);
+            group.run(1, Command::Return { queue: QUEUE, number: 1, ranges: everything(), failed: false });
+            group.run(1, Command::Settle { queue: QUEUE, number: 1, ranges: everything() });
+        };
+        deliver(&mut group);
+        let steps = steps::count(|| (0..DELIVERIES).for_each(|_| deliver(&mut group)));
+        assert_eq!((group.stats().settled, group.stats().ready), (DELIVERIES + 1, count));
+        steps
+    });
+    assert!(small > 0 && large <= small * 3 / 2, "{small} steps, and {large} behind ten times as many messages");
+}

@@ -13,8 +13,9 @@ const FLAG_DROPS_ALL_OFFLINE: u64 = 32;
 const FLAG_PAUSED: u64 = 64;
 /// Two flags and the bytes of the key follow last.
 const FLAG_GROUPING: u64 = 128;
+const FLAG_QUORUM: u64 = 256;
 /// The first flag that is not in use.
-const FLAGS_END: u64 = 256;
+const FLAGS_END: u64 = 512;
 
 /// Writes the settings as numbers.
 pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
@@ -38,6 +39,7 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         (config.single_active_consumer, FLAG_SINGLE_ACTIVE_CONSUMER),
         (config.auto_delete, FLAG_AUTO_DELETE),
         (config.is_paused, FLAG_PAUSED),
+        (config.is_quorum, FLAG_QUORUM),
         (config.grouping.is_some(), FLAG_GROUPING),
         (config.is_priority_by_policy, FLAG_PRIORITY_BY_POLICY),
         (config.deduplication.is_some(), FLAG_DEDUPLICATION),
@@ -119,6 +121,7 @@ pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
             Some(Deduplication::new(values.option()?, values.option()?))
         },
         is_paused: flags & FLAG_PAUSED != 0,
+        is_quorum: flags & FLAG_QUORUM != 0,
         grouping: (flags & FLAG_GROUPING != 0).then(|| grouping(values)).transpose()?,
     })
 }

@@ -21,7 +21,7 @@ use crate::{
     CancelReason, ConsumerOptions, Machine, QueueConfig,
     backlog::{Piece, SIZE_MAX, Sizes},
     consumers::Consumer,
-    held::{HeldMessages, INTERRUPTED, Taken},
+    held::{HeldMessages, INTERRUPTED, RETURNED, Taken},
     letters::RETRY_AFTER_MS,
     machine::NEVER,
     number,
@@ -213,6 +213,10 @@ impl Reader {
                     let partial = self.queue.as_mut().ok_or("messages without a queue")?;
                     declined::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
+                super::TAG_PLAIN_PRIORITY => {
+                    let partial = self.queue.as_mut().ok_or("a priority without a queue")?;
+                    partial.queue.plain_priority = Some(values.byte()?);
+                }
                 super::TAG_ARRIVALS | super::TAG_EARLY => {
                     let partial = self.queue.as_mut().ok_or("times without a queue")?;
                     super::times::read(tag, &mut values, &mut partial.queue)?;
@@ -369,6 +373,7 @@ impl Reader {
                 priority,
                 redelivered: true,
                 is_interrupted: false,
+                returns: 0,
             }
         };
         let partial = self.queue.as_mut().ok_or("messages without a queue")?;
@@ -558,13 +563,26 @@ pub(super) fn message(values: &mut Values<'_>, version: u64) -> Parsed<Taken> {
     let redelivered = count_and_flag % 2 == 1;
     let Place { mut priority, mut expires_at, .. } = PLACE_V1;
     let mut is_interrupted = false;
+    let mut returns = 0;
     if version > 1 {
         let priority_and_flag = values.value()?;
         is_interrupted = priority_and_flag & INTERRUPTED != 0;
-        priority = u8::try_from(priority_and_flag & !INTERRUPTED).map_err(|_| "a priority is too large")?;
+        returns = u8::try_from(priority_and_flag / RETURNED).map_err(|_| "a priority is too large")?;
+        priority = number::narrow(priority_and_flag % INTERRUPTED);
         expires_at = values.expiry()?;
     }
-    Ok(Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered, is_interrupted })
+    Ok(Taken {
+        index,
+        position,
+        slot,
+        size,
+        expires_at,
+        delivery_count,
+        priority,
+        redelivered,
+        is_interrupted,
+        returns,
+    })
 }
 
 pub(super) fn refer(machine: &mut Machine, index: u64, count: u32) -> Parsed<()> {

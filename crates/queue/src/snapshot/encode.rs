@@ -198,6 +198,9 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
         let Unstored { offline, earlier_duplicates } = queue.unstored.as_deref().copied().unwrap_or_default();
         segments.item(super::TAG_RARE, &[offline, earlier_duplicates, u64::from(queue.awaits_letters)]);
     }
+    if let Some(priority) = queue.plain_priority.filter(|_| !queue.is_empty()) {
+        segments.item(super::TAG_PLAIN_PRIORITY, &[priority.into()]);
+    }
     let mut before = None;
     for run in queue.stream.iter().flat_map(|stream| stream.runs()) {
         segments.item(TAG_RUN, &legacy_runs::to_values(run, before.replace(run)));

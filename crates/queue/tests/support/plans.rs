@@ -146,6 +146,7 @@ fn config() -> impl Strategy<Value = QueueConfig> {
             message_ttl_ms,
             max_priority,
             is_priority_by_policy: false,
+            is_quorum: false,
             max_length,
             max_length_bytes,
             overflow,

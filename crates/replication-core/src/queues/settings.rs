@@ -91,6 +91,7 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
     QueueConfig {
         offline,
         is_paused: queue.is_paused,
+        is_quorum: queue.declared_type == metadata::QueueType::Quorum && machine.has(Capability::PassedMessages),
         grouping: match settings.groups {
             Some(metadata::MessageGroups { key, is_ordered, is_fair }) if machine.has(Capability::MessageGroups) => {
                 Some(Box::new(Grouping { key, is_ordered, is_fair }))

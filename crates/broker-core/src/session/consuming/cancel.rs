@@ -76,7 +76,7 @@ impl Consuming {
             CancelReason::Timeout { after_ms } => {
                 self.end_consumer(cx, endpoint, number);
                 // What the client held is back in the queue. What it still says of it comes too late.
-                self.unacked = self.unacked.saturating_sub(held);
+                self.free_room(held);
                 self.consumers.note_timed_out(number);
                 // The queue repeats the notice after each failover until then.
                 endpoint.chunk(cx.shared, group).push(Command::Detach { queue, number });
@@ -85,7 +85,7 @@ impl Consuming {
                 }
             }
         }
-        if self.waiting > 0 {
+        if self.waiting > 0 || self.has_shared_room {
             endpoint.has_work(cx.shared);
         }
     }

@@ -62,7 +62,10 @@ impl Consuming {
         };
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.client.vhost)?;
         let view = SenderView::asked(cx.shared, &consume.arguments, &name)?;
-        let selector = super::select::read(&mut consume, is_stream, || failure::queue(&name, &cx.shared.client.vhost))?;
+        let has_text_selectors = cx.shared.client.services.metadata().read().has(Capability::TextSelectors);
+        let selector = super::select::read(&mut consume, is_stream, has_text_selectors, || {
+            failure::queue(&name, &cx.shared.client.vhost)
+        })?;
         if selector.is_some() {
             cx.shared
                 .client

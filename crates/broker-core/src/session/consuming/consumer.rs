@@ -129,9 +129,14 @@ impl Consumer {
     }
 
     /// Grants what may come now. Returns the sequence number that may be sent up to, if that is more than before.
-    pub(crate) fn grant(&mut self, shared: u16) -> Option<u64> {
+    pub(crate) fn grant(&mut self, held_on_channel: u64, shared: u16) -> Option<u64> {
         let limit = tightest(self.prefetch, shared);
-        let up_to = self.last_wanted(u64::from(limit).saturating_sub(self.unacked.get()));
+        let mut room = u64::from(limit).saturating_sub(self.unacked.get());
+        if shared > 0 {
+            // More would wait in this node, where other workers cannot get it.
+            room = room.min(u64::from(shared).saturating_sub(held_on_channel));
+        }
+        let up_to = self.last_wanted(room);
         let credit = self.credit.as_mut()?;
         if limit > 0 && !self.no_ack { credit.raise_to(up_to) } else { credit.grant() }
     }

@@ -110,9 +110,10 @@ impl Consuming {
             return Ok(());
         }
         for _ in 0..self.consumers.ready_count() {
-            // Only direct replies are sent beyond the shared prefetch.
+            // Only replies are sent beyond the shared prefetch.
+            let has_replies = endpoint.reply_name.is_some() || cx.shared.prefetch_changes_consumers;
             let is_full = self.shared_prefetch > 0 && self.unacked >= self.shared_prefetch.into();
-            if cx.protocol.unsent_bytes() >= OUTPUT_HIGH || (is_full && endpoint.reply_name.is_none()) {
+            if cx.protocol.unsent_bytes() >= OUTPUT_HIGH || (is_full && !has_replies) {
                 break;
             }
             let Some(number) = self.consumers.next_ready() else { break };
@@ -148,6 +149,9 @@ impl Consuming {
         let mut sending = Sending::new(cx, endpoint.number, number, consumer);
         let mut room = if consumer.explicit.is_some() { cx.protocol.delivery_room(endpoint.number) } else { 0 };
         let keep_up_to = consumer.stop.map_or(u64::MAX, |stop| stop.keep_up_to);
+        // Such a client has not asked for a shared prefetch, and may need a reply to finish what it holds.
+        let is_exempt = consumer.no_ack && cx.shared.prefetch_changes_consumers;
+        let shared_prefetch = if is_exempt { 0 } else { self.shared_prefetch };
         while cx.protocol.unsent_bytes() + sending.bytes < OUTPUT_HIGH {
             if consumer.waiting.front().is_none_or(|next| next.seq > keep_up_to) {
                 break;
@@ -157,7 +161,7 @@ impl Consuming {
                     break;
                 }
                 room -= 1;
-            } else if consumer.must_wait(self.unacked, self.shared_prefetch) {
+            } else if consumer.must_wait(self.unacked, shared_prefetch) {
                 break;
             }
             let Some(waiting) = consumer.waiting.pop_front() else { break };
@@ -185,6 +189,7 @@ impl Consuming {
 
     /// Grants credit to the consumers that have used half of theirs.
     pub(crate) fn grant_credit(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
+        self.has_shared_room = false;
         for number in std::mem::take(&mut self.credit_due) {
             self.grant_to(shared, endpoint, number);
         }
@@ -198,7 +203,7 @@ impl Consuming {
         let was_stopped = consumer.stop.is_some();
         self.waiting -= consumer.catch_up();
         if consumer.stop.is_none() {
-            let raised = consumer.grant(self.shared_prefetch);
+            let raised = consumer.grant(self.unacked, self.shared_prefetch);
             if let Some(up_to) = raised {
                 endpoint.chunk(shared, consumer.group).credit(consumer.queue, number, up_to);
             }

@@ -166,7 +166,7 @@ impl Consuming {
             seq: got.seq,
             no_ack,
             redelivered: got.redelivered,
-            delivery_count: got.delivery_count,
+            delivery_count: super::count::shown(cx.shared, place.queue, P::FORMAT, &message, got.delivery_count),
             format: P::FORMAT,
             message,
             more_keys: Box::default(),

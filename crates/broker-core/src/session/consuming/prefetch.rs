@@ -1,15 +1,15 @@
 //! The prefetch: how many deliveries a client may hold.
 //!
 //! A prefetch that is not shared holds for each consumer that comes later, in its queue's machine. A shared one holds
-//! for all consumers of the session together, those that exist included: their queues may send each as much, and the
+//! for all consumers of the session together, those that exist included: their queues may send each as much as the session has room for, and the
 //! session keeps back what the client may not hold yet. As in RabbitMQ, a prefetch that is not shared ends a shared one.
 //!
 //! A queue's machine learns a consumer's prefetch once, when the consumer comes. So where a limit may change later, the
 //! machine knows none, and the session grants [credit](super::credit) instead, as much as the limit of the moment
 //! allows.
 //!
-//! A protocol may [ask](crate::Connection::set_prefetch_changes_consumers) that a prefetch that is not shared also
-//! changes the limits of the consumers that exist.
+//! A protocol may [ask](crate::Connection::set_prefetch_changes_consumers) that a prefetch that is not shared
+//! counts as a shared one once it changes under existing consumers. Deliveries that need no ack pass that limit.
 
 use super::{
     super::{
@@ -32,13 +32,14 @@ impl Consuming {
         prefetch: Prefetch,
     ) {
         let (own_before, shared_before) = (self.prefetch, self.shared_prefetch);
-        if prefetch.is_shared {
-            self.shared_prefetch = prefetch.count;
-        } else {
+        let changes_consumers = cx.shared.prefetch_changes_consumers
+            && !prefetch.is_shared
+            && self.consumers.iter().any(|(_, consumer)| !consumer.no_ack)
+            && (prefetch.count != own_before || prefetch.count == shared_before);
+        if !prefetch.is_shared {
             self.prefetch = prefetch.count;
-            self.shared_prefetch = 0;
         }
-        let changes_consumers = cx.shared.prefetch_changes_consumers && self.prefetch != own_before;
+        self.shared_prefetch = if prefetch.is_shared || changes_consumers { prefetch.count } else { 0 };
         if changes_consumers {
             self.consumers.set_prefetch(prefetch.count);
         }
@@ -48,6 +49,14 @@ impl Consuming {
             endpoint.has_work(cx.shared);
         }
         endpoint.send(cx, Response::Done(RequestKind::SetPrefetch));
+    }
+
+    /// Notes that the client no longer holds this many messages. Under a shared prefetch, any consumer may use their room.
+    pub(super) fn free_room(&mut self, count: u64) {
+        self.unacked = self.unacked.saturating_sub(count);
+        if self.shared_prefetch > 0 && !std::mem::replace(&mut self.has_shared_room, true) {
+            self.credit_due.extend(self.consumers.with_credit());
+        }
     }
 
     /// Returns the credit of a new consumer; `None`: its queue is to know the prefetch.

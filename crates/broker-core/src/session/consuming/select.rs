@@ -22,6 +22,7 @@ const ARGUMENTS: [&str; 3] = ["x-selector", "x-filter-jms-selector", "x-jms-sele
 pub(super) fn read(
     consume: &mut Subscribe,
     is_stream: bool,
+    has_text_selectors: bool,
     queue: impl Fn() -> String,
 ) -> Result<Option<Box<queue::Selector>>, Failure> {
     let Some((name, value)) = ARGUMENTS.into_iter().find_map(|name| Some((name, consume.arguments.get(name)?))) else {
@@ -35,12 +36,16 @@ pub(super) fn read(
     if text.trim_ascii().is_empty() {
         return Ok(None);
     }
+    // The language for text takes more than JMS does, such as `!=`.
+    let is_text = consume.has_text_headers || Filter::jms_selector(text).is_err();
     if is_stream || consume.is_of_topic {
-        let filter = Filter::jms_selector(text).map_err(|error| invalid(error.to_string()))?;
+        let filter = if is_text { Filter::text_selector(text) } else { Filter::jms_selector(text) };
+        let filter = filter.map_err(|error| invalid(error.to_string()))?;
         consume.selector = Some(Arc::new(Selector { filter, skips_own: false }));
         return Ok(None);
     }
-    let lookup = Lookup::of(text).map_err(|error| invalid(error.to_string()))?;
+    let lookup = if is_text && has_text_selectors { Lookup::of_text(text) } else { Lookup::of(text) };
+    let lookup = lookup.map_err(|error| invalid(error.to_string()))?;
     Ok(Some(Box::new(labels::selector_of(lookup))))
 }
 

@@ -79,7 +79,7 @@ impl Consuming {
         if settled.consumer == ConsumerKey::GET {
             return true;
         }
-        self.unacked = self.unacked.saturating_sub(count);
+        self.free_room(count);
         let Some(consumer) = self.consumers.get_mut(settled.consumer) else { return true };
         consumer.unacked.remove(count);
         let (is_reader, has_waiting) = (consumer.reader.is_some(), !consumer.waiting.is_empty());

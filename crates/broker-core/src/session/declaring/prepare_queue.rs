@@ -1,7 +1,11 @@
 //! What comes of declaring a queue, as far as this node knows.
 
+use std::{sync::LazyLock, time::Instant};
+
 use auth::{Access, Kind};
 use metadata::{DeclareQueue, Refusal, Reply as MetadataReply};
+use parking_lot::Mutex;
+use telemetry::Seldom;
 use types::{FieldTable, FieldValue, GroupId, ShortStr};
 
 use super::{
@@ -37,6 +41,9 @@ pub(crate) fn declare(
         home: cx.shared.client.services.config().home(),
         group: GroupId::local(cx.shared.client.services.config().node),
     };
+    if let Some(argument) = metadata::remove_tolerated_arguments(&mut command.arguments) {
+        warn_ignored(&command, argument, "its value is invalid");
+    }
     let there = look_up(cx, &mut command)?;
     if !matches!(there, There::Same(_)) {
         check_dead_letter_rights(cx, &command.name, &command.arguments)?;
@@ -83,9 +90,25 @@ fn look_up(cx: &Context<'_, impl Protocol>, command: &mut DeclareQueue) -> Resul
         None => {}
     }
     Ok(match machine.answer_if_unchanged(&metadata::Command::DeclareQueue(command.clone())) {
-        Some(MetadataReply::Queue { queue, group, .. }) => There::Same(Place::of(&machine, queue, group)),
+        Some(MetadataReply::Queue { queue, group, .. }) => {
+            if let Some(argument) =
+                machine.queue_by_id(queue).and_then(|own| own.unapplied_argument(&command.arguments))
+            {
+                warn_ignored(command, argument, "the queue exists with another value, or without it");
+            }
+            There::Same(Place::of(&machine, queue, group))
+        }
         _ => There::Nothing,
     })
+}
+
+/// Warns about an argument that is accepted only because RabbitMQ accepts it.
+fn warn_ignored(command: &DeclareQueue, argument: &str, reason: &str) {
+    static WARNINGS: LazyLock<Mutex<Seldom>> = LazyLock::new(Mutex::default);
+    if let Some(times) = WARNINGS.lock().happened(Instant::now()) {
+        let (vhost, queue) = (command.vhost.to_string_lossy(), command.name.to_string_lossy());
+        tracing::warn!(?vhost, ?queue, argument, reason, times, "an argument of a declaration is ignored");
+    }
 }
 
 /// Who declares a queue that dead-letters into an exchange must be able to do so by hand.

@@ -54,3 +54,45 @@ async fn a_declared_queue_moves_a_message_beyond_the_configured_limit_to_its_dea
     assert_eq!(peer.bodies(dead, 1).await, ["poison"]);
     assert!(broker.read_metadata().queue(b"/", b"work.dlq.dlq").is_none());
 }
+
+#[tokio::test]
+async fn two_qualified_names_never_share_a_queue() {
+    for has_short_queue in [false, true] {
+        let (_fake, broker, mut client, mut peer) = start().await;
+        if has_short_queue {
+            client.declare("created").await;
+        }
+        for name in ["orders::created", "invoices::created"] {
+            let sender = peer.sender(target(name)).await;
+            peer.publish(sender, data(name)).await;
+        }
+        for name in ["invoices::created", "orders::created"] {
+            let receiver = peer.receiver(source(name)).await;
+            assert_eq!(peer.bodies(receiver, 5).await, [name]);
+        }
+        assert_eq!(broker.read_metadata().queue(b"/", b"orders::created").is_none(), has_short_queue);
+    }
+}
+
+#[tokio::test]
+async fn a_consumer_binds_the_queue_that_a_sender_has_declared() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    peer.sender(target("news::audit")).await;
+    let (receiver, sender) = (peer.receiver(source("news::audit")).await, peer.sender(target("topic://news")).await);
+    peer.publish(sender, data("m")).await;
+    assert_eq!(peer.bodies(receiver, 5).await, ["m"]);
+}
+
+#[tokio::test]
+async fn a_user_with_rights_to_a_prefix_gets_a_queue_with_the_whole_name() {
+    let (fake, broker, mut client, _) = start().await;
+    client.declare("orders").await;
+    let (user, vhost) = (crate::client::short("guest"), crate::client::short("/"));
+    let (own, written) = ("^shop::".to_owned(), "^(shop::|amq.default$)".to_owned());
+    let permissions = metadata::Permissions { configure: own.clone(), write: written, read: own };
+    fake.change(metadata::Command::SetPermissions(metadata::SetPermissions { user, vhost, permissions }));
+    let mut peer = Peer::connect(&broker).await;
+    let (receiver, sender) = (peer.receiver(source("shop::orders")).await, peer.sender(target("shop::orders")).await);
+    assert_eq!(peer.publish(sender, data("m")).await, "accepted");
+    assert_eq!(peer.bodies(receiver, 5).await, ["m"]);
+}

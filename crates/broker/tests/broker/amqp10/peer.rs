@@ -20,6 +20,7 @@ const WINDOW: u32 = 1 << 20;
 
 pub(crate) struct Peer {
     pub(crate) server: Amqp10Connection,
+    pub(crate) now: Timestamp,
     input: BytesMut,
     /// The links, by the client's handles.
     links: Vec<Link>,
@@ -30,6 +31,7 @@ pub(crate) struct Peer {
     pub(crate) outcomes: BTreeMap<u32, DeliveryState>,
     pub(crate) settled: Vec<u32>,
     pub(crate) is_open: bool,
+    pub(crate) answers_echo: bool,
     /// The error with which the server has ended the session or the connection.
     pub(crate) error: Option<Error>,
 }
@@ -95,6 +97,7 @@ impl Peer {
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 5672);
         let mut peer = Peer {
             server: Amqp10Connection::new(broker, config, address, address, Timestamp(0)),
+            now: Timestamp(0),
             input: BytesMut::new(),
             links: Vec::new(),
             handles: BTreeMap::new(),
@@ -102,6 +105,7 @@ impl Peer {
             outcomes: BTreeMap::new(),
             settled: Vec::new(),
             is_open: false,
+            answers_echo: true,
             error: None,
         };
         let initial_response = Some(format!("\0{user}\0{password}").into());
@@ -269,7 +273,7 @@ impl Peer {
         let (mut out, mut pieces) = (Output::default(), Vec::new());
         write(&mut out);
         out.drain_into(&mut pieces);
-        self.server.receive(Timestamp(0), &mut BytesMut::from(&pieces.concat()[..]), false);
+        self.server.receive(self.now, &mut BytesMut::from(&pieces.concat()[..]), false);
         self.read();
     }
 
@@ -278,7 +282,7 @@ impl Peer {
             self.server.resume();
         }
         let mut pieces = Vec::new();
-        self.server.flush(Timestamp(0));
+        self.server.flush(self.now);
         self.server.transmit(&mut pieces);
         self.input.extend_from_slice(&pieces.concat());
         loop {
@@ -302,6 +306,11 @@ impl Peer {
                 let at = self.links.iter().position(is_it).unwrap();
                 self.handles.insert(attach.handle, at);
                 self.links[at].answer = Some(attach);
+            }
+            Performative::Flow(flow) if flow.handle.is_none() => {
+                if flow.echo && self.answers_echo {
+                    self.send(&Flow { incoming_window: WINDOW, outgoing_window: WINDOW, ..Flow::default() });
+                }
             }
             Performative::Flow(flow) => {
                 let link = &mut self.links[self.handles[&flow.handle.unwrap()]];

@@ -108,3 +108,47 @@ async fn a_durable_subscriber_takes_over_from_another_connection_but_not_from_it
     let second = twin.named_receiver("s", durable("n >= 0")).await;
     assert_eq!(twin.condition(second).unwrap(), "amqp:resource-locked");
 }
+
+#[tokio::test]
+async fn only_a_subscriber_that_does_not_answer_loses_its_subscription() {
+    for (answers, seconds, of_first, of_second) in
+        [(true, 12, None, Some("amqp:resource-locked")), (false, 11, Some("amqp:link:stolen"), None)]
+    {
+        let (fake, broker, _client, mut peer) = start().await;
+        fake.adopt_latest_format();
+        peer.answers_echo = answers;
+        let first = peer.named_receiver("s", durable("n >= 0")).await;
+        publish(&mut peer, 0..1).await;
+        assert_eq!(peer.bodies(first, 5).await, ["0"]);
+        let mut twin = Peer::connect(&broker).await;
+        let second = twin.named_receiver("s", durable("n >= 0")).await;
+        for _ in 0..seconds {
+            assert!(twin.link(second).answer.is_none());
+            for one in [&mut twin, &mut peer] {
+                one.now = one.now.plus_ms(1000);
+                one.sync().await;
+            }
+        }
+        assert_eq!((peer.condition(first).as_deref(), twin.condition(second).as_deref()), (of_first, of_second));
+        if !answers {
+            assert_eq!(twin.bodies(second, 5).await, ["0"]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_declined_message_stays_only_where_another_link_can_get_it() {
+    let (fake, _broker, _client, mut peer) = start().await;
+    fake.adopt_latest_format();
+    let declined = amqp10_codec::Modified { undeliverable_here: true, ..Default::default() };
+    let shared = Source { capabilities: symbols(&["topic", "shared"]), ..durable("n >= 0") };
+    for (name, source, left) in [("own", durable("n >= 0"), 0), ("shared", shared, 1)] {
+        let link = peer.named_receiver(name, source.clone()).await;
+        publish(&mut peer, 0..1).await;
+        let message = peer.receive(link, 1).await.remove(0);
+        peer.settle(&message, amqp10_codec::Outcome::from(declined.clone()), true);
+        peer.detach(link, false).await;
+        let next = peer.named_receiver(name, source).await;
+        assert_eq!(peer.bodies(next, 5).await.len(), left, "{name}");
+    }
+}

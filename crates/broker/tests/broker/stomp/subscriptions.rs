@@ -109,3 +109,11 @@ async fn replies_reach_their_temporary_queue() {
     peer.ask("DISCONNECT").await;
     assert!(queues(&broker).is_empty());
 }
+
+#[tokio::test]
+async fn a_selector_reads_headers_as_numbers_and_by_their_names() {
+    let (_fake, _broker, _, mut peer) = start().await;
+    peer.ask("SUBSCRIBE id:s destination:/topic/t selector:amount>100AND(type=='order')AND(order-type!='old')").await;
+    let send = |amount| format!("SEND destination:/topic/t type:order order-type:new amount:{amount} |{amount}");
+    assert_eq!(peer.ask(&format!("{}; {}", send(60), send(500))).await, "500");
+}

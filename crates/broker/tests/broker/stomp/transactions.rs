@@ -1,5 +1,7 @@
 //! BEGIN, COMMIT and ABORT.
 
+use broker::ProtocolConnection;
+
 use super::{Peer, start};
 
 const SEND: &str = "SEND destination:/queue/q";
@@ -89,4 +91,18 @@ async fn a_commit_fails_if_a_message_that_it_acknowledges_was_requeued_meanwhile
         drop(peer);
         assert_eq!(client.declare("q").await.message_count, 2, "{mode}");
     }
+}
+
+#[tokio::test]
+async fn a_client_that_waits_for_the_receipt_of_a_send_gets_it_and_waits_only_once() {
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    assert_eq!(peer.ask(&format!("BEGIN transaction:t; {SEND} transaction:t receipt:1")).await, "");
+    assert_eq!(peer.server.next_timeout(), Some(peer.now.plus_ms(500)));
+    peer.now = peer.now.plus_ms(500);
+    assert_eq!(peer.heard().await, "RECEIPT 1");
+    assert_eq!(peer.ask(&format!("{SEND} transaction:t receipt:2")).await, "RECEIPT 2");
+    assert_eq!(client.declare("q").await.message_count, 0);
+    assert_eq!(peer.ask("COMMIT transaction:t receipt:3").await, "RECEIPT 3");
+    let failing = "BEGIN transaction:t; SEND destination:/amq/queue/none transaction:t receipt:4; COMMIT transaction:t";
+    assert_eq!(peer.ask(failing).await, "ERROR not_found");
 }

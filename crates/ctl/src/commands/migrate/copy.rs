@@ -25,8 +25,8 @@ impl Migration<'_> {
     /// Returns the definitions that this cluster is to have.
     pub(super) fn wanted(&self, old: &Value, new: &Value) -> Value {
         let mut wanted = definitions::movable(old, self.vhost, &self.skipped);
-        if self.can_keep_order && !self.has_older_nodes() {
-            self.old.fifo().add_policies(&mut wanted, new);
+        if let Some(keys) = self.order_keys.as_ref().filter(|_| !self.has_older_nodes()) {
+            self.old.fifo().add_policies(&mut wanted, new, keys);
         }
         wanted
     }

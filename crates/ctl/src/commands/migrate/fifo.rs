@@ -1,4 +1,5 @@
-//! Keeps the order of queues that ignore priorities on RabbitMQ, by the policy key `max-priority`.
+//! Keeps the order of queues that ignore priorities on RabbitMQ, by the policy key `max-priority`. Where the cluster takes
+//! `rabbitmq-classic`, that goes with it, so that classic queues add no header either.
 //!
 //! A queue has one policy and one operator policy. The migration adds both with the lowest priority, so that they take the
 //! places that the user's policies leave free. Where those take both, the copy of the operator policy gets the key.
@@ -17,6 +18,7 @@ use crate::output::{items, text};
 
 const POLICY: &str = "quorate-migrate.fifo";
 const KEY: &str = "max-priority";
+const CLASSIC_KEY: &str = "rabbitmq-classic";
 const PRIORITY: i64 = -1_000_000;
 
 /// The queues that ignore priorities in the old cluster, unless they have `x-max-priority`.
@@ -40,7 +42,7 @@ impl Fifo {
     }
 
     /// Adds the policies to the definitions that are to be copied.
-    pub(super) fn add_policies(self, wanted: &mut Value, new: &Value) {
+    pub(super) fn add_policies(self, wanted: &mut Value, new: &Value, keys: &Value) {
         let moved: BTreeSet<Name> = items(&wanted["queues"]).iter().map(name).collect();
         // Queues that were here before the migration keep their priorities.
         let residents = items(&new["queues"]).iter().filter(|queue| !moved.contains(&name(queue)));
@@ -50,22 +52,22 @@ impl Fifo {
         for (vhost, queue) in items(&wanted["queues"]).iter().filter(|queue| self.includes(queue)).map(name) {
             by_vhost.entry(vhost).or_default().push(queue);
         }
-        self.extend_operator_policies(wanted, &shared);
+        self.extend_operator_policies(wanted, &shared, keys);
         for (vhost, mut queues) in by_vhost {
             if !shared.contains(&vhost) || present.contains(&(vhost.clone(), POLICY.to_owned())) {
-                self.add_pair(wanted, &vhost, POLICY, ".*");
+                self.add_pair(wanted, &vhost, POLICY, ".*", keys);
                 continue;
             }
             queues.sort();
             for pattern in patterns_for(&queues) {
-                self.add_pair(wanted, &vhost, &format!("{POLICY}.{}", digest(&pattern)), &pattern);
+                self.add_pair(wanted, &vhost, &format!("{POLICY}.{}", digest(&pattern)), &pattern, keys);
             }
         }
     }
 
-    fn add_pair(self, wanted: &mut Value, vhost: &str, name: &str, pattern: &str) {
+    fn add_pair(self, wanted: &mut Value, vhost: &str, name: &str, pattern: &str, keys: &Value) {
         let apply_to = if self == Fifo::All { "queues" } else { "classic_queues" };
-        let fields = json!({"pattern": pattern, "apply-to": apply_to, "priority": PRIORITY, "definition": {KEY: 0}});
+        let fields = json!({"pattern": pattern, "apply-to": apply_to, "priority": PRIORITY, "definition": keys});
         for kind in Kind::ALL {
             if let Some(section) = wanted[kind.section()].as_array_mut() {
                 section.push(kind.item(vhost, name, fields.clone()));
@@ -74,7 +76,7 @@ impl Fifo {
     }
 
     /// Adds the key to the operator policies that need it, unless that would take another queue's priorities away.
-    fn extend_operator_policies(self, wanted: &mut Value, shared: &BTreeSet<String>) {
+    fn extend_operator_policies(self, wanted: &mut Value, shared: &BTreeSet<String>, keys: &Value) {
         let policies = Policies::of(wanted);
         let mut needed = BTreeSet::new();
         let mut harmful = BTreeSet::new();
@@ -92,18 +94,24 @@ impl Fifo {
             if item["component"] == "operator_policy" && extended.contains(&name(item)) {
                 let mut fields = object(&item["value"]);
                 fields["definition"] = object(&fields["definition"]);
-                fields["definition"][KEY] = 0.into();
+                for (key, value) in keys.as_object().into_iter().flatten() {
+                    fields["definition"][key] = value.clone();
+                }
                 item["value"] = fields;
             }
         }
     }
 }
 
-/// Returns whether a cluster with these feature flags takes the key.
-pub(super) fn is_available(flags: &Value) -> bool {
-    items(flags)
-        .iter()
-        .any(|flag| flag["name"] == Capability::PriorityPolicy.format().flag() && flag["state"] == "enabled")
+/// Returns the keys that a cluster with these feature flags takes, with their values; `None` if it cannot keep the order.
+pub(super) fn available_keys(flags: &Value) -> Option<Value> {
+    let has = |capability: Capability| {
+        items(flags).iter().any(|flag| flag["name"] == capability.format().flag() && flag["state"] == "enabled")
+    };
+    if has(Capability::ClassicPolicy) {
+        return Some(json!({KEY: 0, CLASSIC_KEY: true}));
+    }
+    has(Capability::PriorityPolicy).then(|| json!({KEY: 0}))
 }
 
 /// Returns whether the user's policies keep the key from a queue.
@@ -127,7 +135,7 @@ mod tests {
     fn queues_that_were_here_before_are_not_matched() {
         for (residents, pattern) in [(vec![], ".*"), (vec![queue("own", "classic")], "^(a)$")] {
             let mut wanted = json!({"queues": [queue("a", "classic"), queue("b", "quorum")], "policies": []});
-            Fifo::Classic.add_policies(&mut wanted, &json!({"queues": residents}));
+            Fifo::Classic.add_policies(&mut wanted, &json!({"queues": residents}), &json!({KEY: 0}));
             assert_eq!(wanted["policies"][0]["pattern"], pattern);
         }
     }
@@ -139,7 +147,7 @@ mod tests {
                 Kind::ALL.map(|kind| kind.item("v", "p", json!({"pattern": "", "definition": {"max-length": 1}})));
             let queues = [queue("a", "classic"), queue("b", other)];
             let mut wanted = json!({"queues": queues, "policies": [regular], "parameters": [operator]});
-            Fifo::Classic.add_policies(&mut wanted, &json!({}));
+            Fifo::Classic.add_policies(&mut wanted, &json!({}), &json!({KEY: 0}));
             let policies = Policies::of(&wanted);
             assert_eq!(is_displaced(&queues[0], &policies), expected);
             assert_eq!(policies.values(&queues[0], "max-length").count(), 2);

@@ -167,7 +167,7 @@ impl Migration<'_> {
             }
             moved.push(queue.clone());
             let name = name(queue);
-            if self.old.fifo().includes(queue) && (!self.can_keep_order || self.has_older_nodes()) {
+            if self.old.fifo().includes(queue) && (self.order_keys.is_none() || self.has_older_nodes()) {
                 add("Will be ordered by priority, unless this cluster's upgrade is finished first");
             }
             if !is_stream(queue) {
