@@ -81,7 +81,7 @@ enum Part {
     Conversions,
     /// AMQP 1.0: two suites for Go, Qpid JMS, ProtonJ2, Proton, rhea, and RabbitMQ's clients
     Amqp10,
-    /// Tests that kombu, py-amqp and lapin ship, and Celery at work
+    /// Tests that kombu, py-amqp, lapin and Watermill ship, and Celery at work
     Suites,
     /// rabbitmqadmin, perf-test, and suites and collectors that use the HTTP API (needs --broker)
     Tools,

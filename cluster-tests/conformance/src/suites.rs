@@ -1,7 +1,7 @@
 //! Runs tests that stock clients ship, unmodified, and Celery at work.
 //!
 //! Downloads pinned versions of the suites into the user's cache folder: kombu and py-amqp as their source
-//! distributions from PyPI, lapin as the crate that this workspace locks. Tests that are not run stand in
+//! distributions from PyPI, lapin as the crate that this workspace locks, Watermill as a Go module. Tests that are not run stand in
 //! `suites/skipped.txt`, with the reason.
 
 pub(crate) mod over_tls;
@@ -17,6 +17,7 @@ use anyhow::{Context, Result, ensure};
 use xtask::{paths, python, shell};
 
 use crate::{
+    go,
     program::{Program, run_all},
     report::Report,
     stock::copy,
@@ -28,6 +29,9 @@ const LIMIT: Duration = Duration::from_secs(300);
 /// broker.
 const PYTHON_SUITES: [(&str, &str, &str); 2] =
     [("kombu", "kombu-5.7.0", "t/integration/test_py_amqp.py"), ("py-amqp", "amqp-5.4.2", "t/integration/test_rmq.py")];
+const WATERMILL: &str = "github.com/ThreeDotsLabs/watermill-amqp/v3@v3.0.2";
+/// Its tests send some hundred thousand messages at a prefetch of 1.
+const WATERMILL_LIMIT: Duration = Duration::from_secs(1200);
 /// The result backends of Celery that need no other server.
 const CELERY_BACKENDS: [&str; 2] = ["rpc", "database"];
 /// Settings that make lapin's tests quicker to compile.
@@ -67,8 +71,10 @@ pub fn run(root: &Path, uris: &[String], report: &mut Report) -> Result<()> {
     }
     if report.is_quick() {
         report.left_to_full_run("suite of lapin");
+        report.left_to_full_run("suite of Watermill");
     } else {
         programs.extend(lapin(root, &place).unwrap_or_else(|error| vec![Err(error)]));
+        programs.push(watermill(&place));
     }
     run_all(programs, report);
     Ok(())
@@ -110,6 +116,15 @@ fn celery(place: &Place<'_>, python: &Path, backend: &str) -> Program {
     let mut command = Command::new(python);
     command.arg("-B").arg(place.suites.join("celery_work")).arg(backend).args(place.uris);
     Program { title: format!("celery, results in {backend}"), command, limit: LIMIT }
+}
+
+fn watermill(place: &Place<'_>) -> Result<Program> {
+    let package = go::copy_module(&go::download(&place.cache, WATERMILL)?, &place.cache)?.join("pkg/amqp");
+    go::compile_tests(&package, &[])?;
+    let mut command = Command::new("sh");
+    command.args(["-c", over_tls::GO_LINES, "sh", "."]).current_dir(package);
+    command.env("WATERMILL_TEST_AMQP_URI", &place.uris[0]);
+    Ok(Program { title: "suite of Watermill".to_owned(), command, limit: WATERMILL_LIMIT })
 }
 
 /// Prepares the tests of the lapin crate, each of which is a program of its own.

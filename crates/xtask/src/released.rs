@@ -1,5 +1,7 @@
 //! The releases, which tests of upgrades and of compatibility compare with.
 
+pub(crate) mod clients;
+
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -70,20 +72,25 @@ pub(crate) fn broker(root: &Path, commit: &str, build: Build) -> Result<Option<P
     }
     let Some(sources) = sources(root, commit)? else { return Ok(None) };
     println!("building {commit}, once on this machine");
+    compile(root, &sources, cargo::BROKER, build)?;
+    cargo::copy_executable(&paths::target()?.join("debug").join(cargo::BROKER), &broker)?;
+    Ok(Some(broker))
+}
+
+/// Compiles a program of a release into the shared target folder.
+fn compile(root: &Path, sources: &Path, program: &str, build: Build) -> Result<()> {
     // With today's profiles, versions and flags, most dependencies are compiled already.
     let read =
         |folder: &Path, file| fs::read_to_string(folder.join(file)).with_context(|| format!("cannot read {file}"));
     let (manifest, lock, config) = ("Cargo.toml", "Cargo.lock", ".cargo/config.toml");
-    fs::write(sources.join(manifest), with_profiles_of(&read(&sources, manifest)?, &read(root, manifest)?)?)?;
-    fs::write(sources.join(lock), with_openraft_of(&read(root, lock)?, &read(&sources, lock)?))?;
+    fs::write(sources.join(manifest), with_profiles_of(&read(sources, manifest)?, &read(root, manifest)?)?)?;
+    fs::write(sources.join(lock), with_openraft_of(&read(root, lock)?, &read(sources, lock)?))?;
     fs::write(sources.join(config), read(root, config)?)?;
-    let mut command = cargo::command(root, &["build", "--bin", cargo::BROKER])?;
+    let mut command = cargo::command(root, &["build", "--bin", program])?;
     // The release's crates have the same names and relative paths as today's, and some the same versions. Cargo keeps apart what each
     // wrapper builds, including the output of build scripts, which other settings of the profile would not.
     command.env("RUSTC_WORKSPACE_WRAPPER", "env");
-    shell::run(command.args(build.arguments()).current_dir(&sources))?;
-    cargo::copy_executable(&paths::target()?.join("debug").join(cargo::BROKER), &broker)?;
-    Ok(Some(broker))
+    shell::run(command.args(build.arguments()).current_dir(sources))
 }
 
 /// Checks that programs written against the library crates of the last two releases still compile.

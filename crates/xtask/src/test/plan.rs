@@ -216,6 +216,7 @@ fn release_tests() -> Stage {
             faults::test_shim(root).and_then(|()| with_release(root, true, |old| faults::full(root, old)))
         }),
         step("manual: shell blocks", shell_blocks),
+        step("client tests of the releases", |root| released::clients::run(root, &cargo::binary(cargo::BROKER)?)),
     ];
     let computing = [
         special_seeds(),
@@ -327,7 +328,7 @@ fn build_earlier_releases(root: &Path) -> Result<()> {
     for commit in [released::THIRD, released::SECOND, released::FIRST] {
         released::broker(root, commit, Build::Unoptimised)?;
     }
-    Ok(())
+    released::clients::build(root)
 }
 
 #[cfg(test)]
