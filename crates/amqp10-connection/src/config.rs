@@ -29,7 +29,7 @@ pub struct Config {
     /// The most that all links of a connection may hold of incomplete messages. A value below `message_bytes_max`
     /// counts as that. Unit: bytes.
     pub unfinished_bytes_max: u64,
-    /// The interval at which the client has to send a frame; zero means never. It is asked for two, and is disconnected after
+    /// The interval at which the client has to send a frame; zero means never. It is asked for four, and is disconnected after
     /// three such intervals without one. Unit: seconds.
     pub idle_timeout_s: u16,
     /// The time that the client has for each step of the handshake. Unit: milliseconds.

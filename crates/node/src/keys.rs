@@ -188,7 +188,7 @@ pub(crate) const KEYS: &[Key] = &[
     key("limits.channel_max", "Maximum number of channels, or AMQP 1.0 sessions, per connection"),
     key(
         "limits.heartbeat_s",
-        "Heartbeat interval that the node suggests to clients, and its AMQP 1.0 idle timeout, of which it announces half, in seconds; 0: no heartbeats",
+        "Heartbeat interval that the node suggests to clients, and its AMQP 1.0 idle timeout, of which it announces a quarter, in seconds; 0: no heartbeats",
     ),
     key(
         "limits.connections_per_node_max",

@@ -2,7 +2,7 @@
 //!
 //! The newcomer asks the queue again and again, and each time the queue tells the holder's connection. That asks its client for a
 //! frame, and gives the subscription up once the client has been silent for too long. Most clients ignore the question, so the
-//! limit leaves room for their next heartbeat, which comes after a quarter of the idle timeout: half of what was announced.
+//! limit leaves room for their next heartbeat, which Proton sends as late as the announced quarter of the idle timeout allows.
 
 use std::collections::BTreeMap;
 

@@ -139,8 +139,8 @@ impl Connection {
             container_id: config.container_id.clone(),
             max_frame_size: self.frame_bytes_max(),
             channel_max: config.channel_max,
-            // Half of it, as the specification advises and RabbitMQ does.
-            idle_time_out: u32::from(config.idle_timeout_s) * 500,
+            // A client may be silent for all of this time, which bounds how soon a dead one can be told from it.
+            idle_time_out: u32::from(config.idle_timeout_s) * 250,
             offered_capabilities: config.capabilities.clone(),
             properties: config.properties.clone(),
             ..Open::default()

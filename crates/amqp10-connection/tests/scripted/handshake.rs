@@ -120,7 +120,7 @@ fn the_smaller_limits_of_both_ends_hold() {
     client.send(Open { max_frame_size: 1000, idle_time_out: 250, ..Open::default() });
     client.server.accept_open();
     let [Performative::Open(open)] = &client.frames()[..] else { panic!() };
-    assert_eq!((open.max_frame_size, open.channel_max, open.idle_time_out), (131_072, 2047, 15_000));
+    assert_eq!((open.max_frame_size, open.channel_max, open.idle_time_out), (131_072, 2047, 7500));
     assert_eq!(client.server.tuning(), Tuning { frame_bytes_max: 1000, channel_max: 2047, idle_timeout_ms: 250 });
 }
 
