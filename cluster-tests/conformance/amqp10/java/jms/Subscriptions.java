@@ -36,7 +36,7 @@ final class Subscriptions {
                 trial -> new Subscriptions(trial).noLocal());
         cases.add("two client ids have separate subscriptions of one name",
                 trial -> new Subscriptions(trial).separate());
-        cases.add("a second connection takes an unshared durable subscription over",
+        cases.add("an unshared durable subscription stays with a consumer that is alive",
                 trial -> new Subscriptions(trial).exclusive());
         cases.add("a shared subscription divides its messages, and ends with its last consumer",
                 trial -> new Subscriptions(trial).shared());
@@ -151,13 +151,11 @@ final class Subscriptions {
         Connection first = Jms.connect(trial, 2, clientId);
         MessageConsumer old = first.createSession().createDurableConsumer(topic, name);
         Cases.refused(JMSException.class, () -> first.createSession().createDurableConsumer(topic, name));
-        Session session = Jms.session(trial, 3, clientId);
-        try (MessageConsumer consumer = session.createDurableConsumer(topic, name)) {
-            Cases.refused(JMSException.class, () -> Cases.await("the old consumer ends", () -> old.receive(20) != null));
-            Jms.send(publisher, topic, "a", "b");
-            Jms.expect(consumer, "a", "b");
-        }
-        session.unsubscribe(name);
+        Cases.refused(JMSException.class, () -> Jms.session(trial, 3, clientId).createDurableConsumer(topic, name));
+        Jms.send(publisher, topic, "a", "b");
+        Jms.expect(old, "a", "b");
+        old.close();
+        first.createSession().unsubscribe(name);
     }
 
     private void shared() throws Exception {
