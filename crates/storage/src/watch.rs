@@ -21,6 +21,8 @@ pub(crate) struct Watch {
     dead_bodies: AtomicU64,
     /// An estimate of the bytes of bodies that were deleted or replaced since the store was opened.
     freed_bytes: AtomicU64,
+    /// The size of the log entries that were written since the store was opened.
+    appended_bytes: AtomicU64,
     /// Completions that were not called yet.
     waiting: AtomicU64,
     /// When work began to wait, or when the last sync since then ended. Unit: milliseconds after `epoch`.
@@ -47,6 +49,7 @@ impl Watch {
             queued_bytes: AtomicUsize::new(0),
             dead_bodies: AtomicU64::new(0),
             freed_bytes: AtomicU64::new(0),
+            appended_bytes: AtomicU64::new(0),
             waiting: AtomicU64::new(0),
             progress_ms: AtomicU64::new(0),
             part_unsynced: AtomicBool::new(false),
@@ -100,6 +103,14 @@ impl Watch {
         if bytes > 0 {
             self.freed_bytes.fetch_add(bytes, Ordering::Relaxed);
         }
+    }
+
+    pub(crate) fn entries_appended(&self, bytes: usize) {
+        self.appended_bytes.fetch_add(u64::try_from(bytes).unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    pub(crate) fn appended_bytes(&self) -> u64 {
+        self.appended_bytes.load(Ordering::Relaxed)
     }
 
     pub(crate) fn freed_bytes(&self) -> u64 {

@@ -142,6 +142,7 @@ impl Writer {
         }
         let part = !self.watch.part_unsynced() && self.lane.advance(&mut assembler);
         let (batch_bytes, freed_bytes) = (assembler.size(), assembler.freed_bytes());
+        self.watch.entries_appended(assembler.appended_bytes());
         let (batch, mut completions) = assembler.finish();
         if part {
             self.watch.set_part_unsynced(true);

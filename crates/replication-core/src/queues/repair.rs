@@ -34,7 +34,10 @@ use crate::{
 const ROUND: Duration = Duration::from_secs(1);
 /// The most entries, and about the most bytes, of one round. A consumer may wait behind so much.
 const ENTRIES_MAX: usize = 1024;
-const BYTES_MAX: usize = 16 * 1024 * 1024;
+/// A round is written twice, and the last before the disk counts as full must fit into the store's reserve.
+const BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The most damaged entries that are repaired out of that reserve.
+const DAMAGED_WHILE_FULL_MAX: usize = 8;
 /// How often bodies are looked for again that all replicas lack. Reading a bad sector may take seconds.
 const LOST_RETRY: Duration = Duration::from_secs(60);
 /// How often lost messages are counted while nothing is known to have changed. That walks the whole machine.
@@ -68,6 +71,7 @@ impl Repairer {
 
     async fn repair_bodies(&self) {
         let (bodies, mut counted_at) = (&self.group.bodies, Instant::now());
+        let mut repaired_while_full = 0;
         let (mut is_withholding_due, mut withheld_at) = (false, Instant::now());
         loop {
             let is_idle = bodies.faults().is_empty();
@@ -79,7 +83,7 @@ impl Repairer {
             let is_reviewed = bodies.take_review();
             let mut has_changed = self.forget_consumed();
             let is_full = bodies.store.is_full();
-            let due = self.due(is_full);
+            let due = self.due(is_full, &mut repaired_while_full);
             if !due.is_empty() {
                 // Only a store that has failed ends a round early, and that stops the node.
                 let Some(has_decided) = self.repair(due).await else { return std::future::pending().await };
@@ -112,14 +116,20 @@ impl Repairer {
 
     /// Returns the entries of the next round. A full disk gets only one that stands in the way of freeing space: a reader waits for
     /// it, or it is damaged, which keeps the store from moving the other bodies out of its file.
-    fn due(&self, is_full: bool) -> Vec<u64> {
+    fn due(&self, is_full: bool, repaired_while_full: &mut usize) -> Vec<u64> {
         let faults = self.group.bodies.faults();
         if !is_full {
+            *repaired_while_full = 0;
             return faults.due(Instant::now(), ENTRIES_MAX);
         }
         let due = faults.due(Instant::now(), usize::MAX);
-        let requested = due.iter().find(|index| faults.is_requested(**index));
-        requested.or_else(|| due.iter().find(|index| faults.is_damage(**index))).copied().into_iter().collect()
+        if let Some(requested) = due.iter().find(|index| faults.is_requested(**index)) {
+            return vec![*requested];
+        }
+        let damaged = due.into_iter().find(|index| faults.is_damage(*index));
+        let damaged = damaged.filter(|_| *repaired_while_full < DAMAGED_WHILE_FULL_MAX);
+        *repaired_while_full += usize::from(damaged.is_some());
+        Vec::from_iter(damaged)
     }
 
     /// Ends the faults of entries that the machine does not need any more. Returns whether a reader may have waited for one.

@@ -78,7 +78,7 @@ pub(super) struct Sizes {
     pub(super) compaction: usize,
 }
 
-/// Measures how fast the write-ahead log grows.
+/// Measures how fast the Raft logs grow.
 #[derive(Debug)]
 pub(super) struct Pace(Mutex<Seen>);
 
@@ -144,7 +144,8 @@ impl RocksStore {
             tracing::warn!(%error, "cannot reserve disk space, so another program can take all of it");
             self.can_have_ballast.store(false, Ordering::Relaxed);
         }
-        let ahead = self.pace.ahead(self.disk.wal_bytes(), Instant::now()).saturating_mul(TIMES_WRITTEN);
+        // Copies of replicas are left out: they stop by themselves, and would raise the alarm that makes them begin again.
+        let ahead = self.pace.ahead(self.watch.appended_bytes(), Instant::now()).saturating_mul(TIMES_WRITTEN);
         let needed = taken_in.saturating_add(ahead).saturating_add(self.disk.compaction_bytes);
         Ok(Space { free: free.bytes, needed: needed.saturating_add(free.bytes).saturating_sub(free.usable), spare })
     }
@@ -238,7 +239,7 @@ impl Disk {
             return Ok(());
         }
         // A fast writer passes the floor between two calls of `space`.
-        if free.usable < self.taken_in(watch).saturating_add(self.floor_bytes()) {
+        if free.usable < self.taken_in(watch).saturating_add(written).saturating_add(self.floor_bytes()) {
             watch.set_full(true);
         }
         // The batch may start a flush.

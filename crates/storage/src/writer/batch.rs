@@ -28,16 +28,30 @@ pub(super) struct Assembler<'a> {
     batch: WriteBatch,
     completions: Vec<Done>,
     freed_bytes: u64,
+    appended_bytes: usize,
 }
 
 impl<'a> Assembler<'a> {
     pub(super) fn new(disk: &'a Disk, logs: &'a mut GroupLogs, batch: WriteBatch) -> Self {
-        Assembler { disk, families: disk.families(), logs, batch, completions: Vec::new(), freed_bytes: 0 }
+        Assembler {
+            disk,
+            families: disk.families(),
+            logs,
+            batch,
+            completions: Vec::new(),
+            freed_bytes: 0,
+            appended_bytes: 0,
+        }
     }
 
     /// An estimate of the bytes of blobs that the batch deletes or replaces.
     pub(super) fn freed_bytes(&self) -> u64 {
         self.freed_bytes
+    }
+
+    /// The size of its log entries. Unit: bytes.
+    pub(super) fn appended_bytes(&self) -> usize {
+        self.appended_bytes
     }
 
     pub(super) fn finish(self) -> (WriteBatch, Vec<Done>) {
@@ -52,7 +66,11 @@ impl<'a> Assembler<'a> {
     /// Adds an operation of a group that is loaded. A checkpoint is added as a whole.
     pub(super) fn add(&mut self, op: Op) {
         match op {
-            Op::Append { group, records, done } => self.append(group, &records, done),
+            Op::Append { group, records, done } => {
+                self.appended_bytes +=
+                    records.iter().map(|record| record.head.len() + record.blob.len()).sum::<usize>();
+                self.append(group, &records, done);
+            }
             Op::Value { group, tag, value, done } => {
                 self.batch.put_cf(self.families.meta, keys::meta(group, tag), value);
                 self.completions.extend(done.map(Done::Each));
