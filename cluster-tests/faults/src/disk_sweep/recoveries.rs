@@ -99,7 +99,10 @@ fn start_and_kill(rig: &mut Rig, syncs: u64) -> Result<()> {
     let first = rig.world.shim(VICTIM)?.syncs()?;
     rig.world.start(&[VICTIM])?;
     let (mut last, mut last_at) = (first, Instant::now());
-    while last < first + syncs && last_at.elapsed() < QUIET_MAX {
+    // The note of an old copy lasts only for a few syncs, and other tasks make theirs at any time.
+    let note = rig.world.data_dir(VICTIM).join("reverted");
+    let had_note = note.exists();
+    while last < first + syncs && last_at.elapsed() < QUIET_MAX && (had_note || !note.exists()) {
         ensure!(
             rig.world.is_running(VICTIM),
             "the node ends in the step {:?}{}",
