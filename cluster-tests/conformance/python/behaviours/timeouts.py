@@ -57,8 +57,14 @@ def wrong(t):
     queue = t.queue(arguments={"x-queue-type": "quorum"})
     for value in (-1, "soon"):
         t.refused(406, None, t.channel(1).basic_consume, queue, print, arguments={"x-consumer-timeout": value})
-        t.refused(406, None, t.channel(1).queue_declare, t.name("n"), durable=True,
-                  arguments={"x-queue-type": "quorum", "x-consumer-timeout": value})
+
+
+@once("an invalid consumer timeout of a queue is ignored, as in RabbitMQ")
+def ignored(t):
+    for number, value in enumerate((-1, "soon")):
+        queue = t.queue(f"n{number}", arguments={"x-queue-type": "quorum", "x-consumer-timeout": value})
+        t.send(queue, "m")
+        t.consume(queue).receives("m")
 
 
 @once("a single active consumer that is timed out gives way to the next")
