@@ -3,8 +3,6 @@
 //! Each rig fills its own, because they contain the cluster's id and addresses. Nodes with copies of one set would take
 //! the nodes of another rig for their peers.
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Context, Result, ensure};
 use rand::rngs::StdRng;
 use types::FieldTable;
@@ -220,18 +218,12 @@ impl Rig {
         })
     }
 
-    /// Waits until the tables of bodies are merged, so that no compaction replaces a file that a cell has chosen. RocksDB may leave
-    /// those of a large store apart, since they do not overlap.
+    /// Waits until the tables of bodies are merged, so that no compaction replaces a file that a cell has chosen.
     fn wait_for_compaction(&self) -> Result<()> {
-        const STEADY_MIN: Duration = Duration::from_secs(12);
         self.world.all().into_iter().try_for_each(|node| {
-            let mut last = (0, Instant::now());
             eventually(|| {
                 let tables = self.files(node)?.of(Kind::Table(Family::Bodies)).len();
-                if tables != last.0 {
-                    last = (tables, Instant::now());
-                }
-                ensure!(tables == 1 || last.1.elapsed() >= STEADY_MIN, "node{node} has {tables} tables of bodies");
+                ensure!(tables == 1, "node{node} has {tables} tables of bodies");
                 Ok(())
             })
         })
