@@ -80,7 +80,9 @@ pub fn run_with(args: &TestArgs) -> Result<()> {
     }
     let affected = args.changed.as_ref().map(|revision| Affected::since(&root, revision)).transpose()?;
     let passed = Passed::open(&root, args.full)?;
-    let resumed = if args.fresh { None } else { passed.as_ref() };
+    // A step that is asked for by name runs even if it has passed, except in a full run, which resumes.
+    let is_named = !args.only.is_empty() && !args.full;
+    let resumed = if args.fresh || is_named { None } else { passed.as_ref() };
     let (stages, earlier) = choose(args, affected.as_ref(), resumed)?;
     if args.list {
         let names: String = stages.iter().flatten().flatten().map(|step| format!("{}\n", step.name)).collect();
@@ -98,7 +100,7 @@ fn choose(args: &TestArgs, affected: Option<&Affected>, passed: Option<&Passed>)
     let stages = plan::stages(args.full, &[]);
     for text in &args.only {
         let is_known = stages.iter().flatten().flatten().any(|step| step.name.contains(text));
-        ensure!(is_known, "no step has \"{text}\" in its name; --list prints them");
+        ensure!(is_known, "no step has \"{text}\" in its name; --full --fresh --list prints them");
     }
     let is_chosen = |step: &Step| match affected {
         Some(affected) => affected.includes(&step.name),

@@ -160,7 +160,7 @@ fn cluster_tests(is_full: bool) -> Stage {
             .quick(),
     ];
     let rendering = step("chart: rendering", |root| chart::with_helm(root, &["render"]))
-        .reading(&["helm", "cluster-tests/chart", "docs/reference"])
+        .reading(&["helm", "cluster-tests/chart", "docs/reference", "crates/certs", "Cargo.toml", ".cargo"])
         .needing(Built::Tests);
     let last_release =
         step("build the last release", move |root| with_release(root, is_full, |_| Ok(()))).needing(Built::RocksDb);
