@@ -48,7 +48,7 @@ pub(super) struct Outage {
     pub(super) is_long: bool,
 }
 
-/// What a node does about its store.
+/// The way in which a node recovers its store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Recovery {
     Rebuild,

@@ -23,7 +23,7 @@ pub struct Alarms {
     peers: Arc<Peers>,
     liveness: Arc<Liveness>,
     sessions: Arc<dyn Sessions>,
-    /// What may be written in spite of the disk alarms.
+    /// The write budget during a disk alarm.
     pub allowance: Arc<Allowance>,
     state: Mutex<State>,
 }

@@ -20,15 +20,15 @@ const COPY_UNFLUSHED_MAX: u64 = 256 << 20;
 const PERIOD: Duration = ROUND;
 /// Each byte is written twice, and the reports may lack what was written in the last period.
 const SHARE: u64 = 4;
-/// What declarations may add to the metadata when a disk has nothing to spare. Consumers declare too. Unit: bytes.
+/// The limit on new metadata while a disk is full. It is above zero because consumers declare too. Unit: bytes.
 const METADATA_BYTES: u64 = 4 << 20;
 
 /// The space on a node's disk. `None` is unknown, and limits nothing. Unit: bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// What the node can write before its disk alarm is raised.
+    /// The free space above the threshold of the disk alarm.
     pub room: Option<u64>,
-    /// What messages may take before only the space for freeing space is left.
+    /// The free space above the reserve that the node needs to free space.
     pub spare: Option<u64>,
     /// Upper bounds of the sizes of its replicas.
     pub replicas: BTreeMap<GroupId, u64>,
@@ -47,7 +47,7 @@ impl DiskSpace {
     }
 }
 
-/// What this node may add to the groups while disk alarms stand.
+/// This node's write budget for the groups during a disk alarm.
 #[derive(Debug, Default)]
 pub struct Allowance {
     node: NodeId,

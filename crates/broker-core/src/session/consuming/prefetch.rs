@@ -1,8 +1,9 @@
 //! The prefetch: how many deliveries a client may hold.
 //!
 //! A prefetch that is not shared holds for each consumer that comes later, in its queue's machine. A shared one holds
-//! for all consumers of the session together, those that exist included: their queues may send each as much as the session has room for, and the
-//! session keeps back what the client may not hold yet. As in RabbitMQ, a prefetch that is not shared ends a shared one.
+//! for all consumers of the session together, those that exist included: their queues may send each as much as the
+//! session has room for, and the session keeps back what the client may not hold yet. As in RabbitMQ, a prefetch that
+//! is not shared ends a shared one.
 //!
 //! A queue's machine learns a consumer's prefetch once, when the consumer comes. So where a limit may change later, the
 //! machine knows none, and the session grants [credit](super::credit) instead, as much as the limit of the moment
@@ -51,7 +52,7 @@ impl Consuming {
         endpoint.send(cx, Response::Done(RequestKind::SetPrefetch));
     }
 
-    /// Notes that the client no longer holds this many messages. Under a shared prefetch, any consumer may use their room.
+    /// Frees the room of this many deliveries. Under a shared prefetch, any consumer may use it.
     pub(super) fn free_room(&mut self, count: u64) {
         self.unacked = self.unacked.saturating_sub(count);
         if self.shared_prefetch > 0 && !std::mem::replace(&mut self.has_shared_room, true) {
