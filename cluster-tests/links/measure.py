@@ -1,4 +1,4 @@
-"""Measures links and backups for links.md and sizing.md. `backup` needs 35 GB in the temporary directory.
+"""Measures links and backups for docs/dev/MEASUREMENTS.md. `backup` needs 35 GB in the temporary directory.
 
 QUORATE_BINARY=PATH python measure.py links|backup
 """

@@ -19,29 +19,37 @@ import sandbox
 from report import Failure, fail, skip, skip_here
 
 
-def check_page(page: str, broker: Path) -> bool:
+def check_page(page: str, broker: Path, show: bool) -> bool:
     if page in pages.SKIPPED_PAGES:
         skip(f"docs/{page}", pages.SKIPPED_PAGES[page])
         return True
     if page not in pages.PAGES:
         return fail(f"docs/{page}", "add it to PAGES or SKIPPED_PAGES in cluster-tests/manual/pages.py")
     with tempfile.TemporaryDirectory(prefix="quorate-manual-") as folder:
-        return sandbox.start(Path(folder), broker, page)
+        return sandbox.start(Path(folder), broker, page, show)
 
 
-def check_pages(broker: Path) -> bool:
+def check_pages(broker: Path, chosen: list[str], show: bool) -> bool:
     paths = [path for folder in pages.FOLDERS for path in sorted((blocks.DOCS / folder).glob("*.md"))]
-    results = [check_page(str(path.relative_to(blocks.DOCS)), broker) for path in paths]
+    names = chosen or [str(path.relative_to(blocks.DOCS)) for path in paths]
+    results = [check_page(name, broker, show) for name in names]
     return all(results)
 
 
-def prepare(example: examples.Example, work: Path) -> list[str]:
+def source(example: examples.Example) -> str:
+    file = blocks.DOCS / "examples" / example.file
+    if file.is_file():
+        return file.read_text()
     found = [block for block in blocks.read(example.page) if block.language == example.language]
     if len(found) != 1:
         raise Failure(f"docs/{example.page} has {len(found)} blocks in this language instead of one")
+    return found[0].text
+
+
+def prepare(example: examples.Example, work: Path) -> list[str]:
     if example.prepare is examples.python:
         examples.check_pika_version(example.page)
-    (work / example.file).write_text(found[0].text)
+    (work / example.file).write_text(source(example))
     return example.prepare(work / example.file)
 
 
@@ -75,6 +83,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="cluster-tests/manual", description=__doc__)
     parser.add_argument("--broker", type=Path, required=True, help="the quorate binary to test")
     parser.add_argument("--examples", action="store_true", help="run the client examples instead of the shell blocks")
+    parser.add_argument("--page", action="append", default=[], help="only this page, such as how-to/recover.md")
+    parser.add_argument("--show", action="store_true", help="print the output of each shell block")
     arguments = parser.parse_args()
     broker = arguments.broker.resolve()
     if not broker.is_file():
@@ -82,7 +92,7 @@ def main() -> int:
     if why := sandbox.obstacle():
         skip_here("the manual", why)
         return 0
-    passed = check_examples(broker) if arguments.examples else check_pages(broker)
+    passed = check_examples(broker) if arguments.examples else check_pages(broker, arguments.page, arguments.show)
     return 0 if passed else 1
 
 

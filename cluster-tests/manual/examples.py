@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blocks import DOCS, ROOT
-from pages import CLIENTS, DEVICES, FAILOVER, ONCE, TUTORIAL
+from pages import DEVICES, FAILOVER, HELLO, ONCE, TUTORIAL
 from report import Failure, run
 
 DEPENDENCIES = ROOT / "cluster-tests/conformance/clients"
@@ -102,7 +102,10 @@ def javascript(source: Path) -> list[str]:
 
 @dataclass(frozen=True)
 class Example:
-    """The block of a language on a page. `prepare` takes its saved source, and returns the command that runs it."""
+    """A file in docs/examples, or else the block of a language on a page.
+
+    `prepare` takes its saved source, and returns the command that runs it.
+    """
 
     language: str
     page: str
@@ -113,9 +116,9 @@ class Example:
 
 ALL = [
     Example("python", TUTORIAL, "first.py", [], python),
-    Example("java", CLIENTS, "Hello.java", ["java", "mvn"], java),
-    Example("go", CLIENTS, "hello.go", ["go"], go),
-    Example("javascript", CLIENTS, "hello.mjs", ["node", "npm"], javascript),
+    Example("java", HELLO, "Hello.java", ["java", "mvn"], java),
+    Example("go", HELLO, "hello.go", ["go"], go),
+    Example("javascript", HELLO, "hello.mjs", ["node", "npm"], javascript),
     Example("python", DEVICES, "device.py", [], paho),
     Example("java", ONCE, "Once.java", ["java", "mvn"], jms),
     Example("python", ONCE, "once.py", [], python),

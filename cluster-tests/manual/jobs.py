@@ -1,6 +1,7 @@
 """The first process of a sandbox. It runs the shell blocks of one page, or the client examples."""
 
 import json
+import os
 import sys
 from functools import partial
 from pathlib import Path
@@ -35,7 +36,12 @@ class Reader:
             for command in block.text.replace("\\\n", "").splitlines():
                 self.cluster.start_spare(command)
             return
-        script = partial(run, ["sh", "-ec", self.exports + block.text])
+
+        def script() -> None:
+            output = run(["sh", "-ec", self.exports + block.text])
+            if os.environ[sandbox.SHOW]:
+                print(output, end="", flush=True)
+
         # A node can only be given up after it has been down for a while.
         if "cluster forget" in block.text or "cluster recover node" in block.text:
             retry(script)
@@ -59,10 +65,17 @@ def run_page(page: str) -> bool:
     return all(results)
 
 
-def expect_hello(command: list[str]) -> None:
-    output = run(command).strip()
-    if output != "hello":
-        raise Failure(f"it printed {output!r} instead of 'hello'")
+def expect(command: list[str], expected: str) -> None:
+    output = run(command)
+    if output != expected:
+        raise Failure(f"it printed {output!r} instead of {expected!r}")
+
+
+def expected_output(page: str) -> str:
+    """Returns what the example of a page prints. The tutorial shows it in its first block of text."""
+    if page == pages.HELLO:
+        return "hello\n"
+    return next(block.text for block in blocks.read(page) if block.language == "text")
 
 
 def run_examples() -> bool:
@@ -72,8 +85,11 @@ def run_examples() -> bool:
     commands.pop(pages.DEVICES, None)
     survivors = commands.pop(pages.FAILOVER, {})
     shop_commands = commands.pop(pages.ONCE, {})
-    greeters = [example for page in commands.values() for example in page.items()]
-    results = [check(title, partial(expect_hello, command)) for title, command in greeters]
+    results = [
+        check(title, partial(expect, command, expected_output(page)))
+        for page, programs in commands.items()
+        for title, command in programs.items()
+    ]
     shops = once.Shops(shop_commands)
     results += [failover.check(cluster, survivors, shops.load), shops.check()]
     return all(results)

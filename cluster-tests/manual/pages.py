@@ -9,17 +9,17 @@ from report import Failure, retry, run
 
 FOLDERS = ["tutorials", "how-to"]
 TUTORIAL = "tutorials/first-cluster.md"
-CLIENTS = "how-to/connect-a-client.md"
+# The programs that print "hello" have no page of their own.
+HELLO = "examples"
 FAILOVER = "how-to/survive-a-failover.md"
 DEVICES = "how-to/connect-devices.md"
 ONCE = "how-to/process-each-message-once.md"
 
 SKIPPED_PAGES = {
+    "how-to/install-with-ansible.md": "needs Ansible, the package and systemd",
     "how-to/move-to-our-chart.md": "needs Kubernetes",
     "how-to/run-on-kubernetes.md": "needs Kubernetes",
     "how-to/run-in-containers.md": "needs Docker",
-    "how-to/replay-a-fault.md": "needs a build and a failed fault test",
-    "how-to/replay-a-simulation-seed.md": "needs a build",
     "how-to/set-up-single-sign-on.md": "needs an OpenID provider and a browser",
 }
 
@@ -56,6 +56,16 @@ def lose_node3(cluster: Cluster) -> None:
     cluster.kill(3)
 
 
+def lose_two_nodes(cluster: Cluster) -> None:
+    def plan_has_the_metadata() -> None:
+        if "the metadata, restarts" not in run(["quorate", "ctl", "cluster", "recover"]):
+            raise Failure("node1 has not noticed the loss")
+
+    run(["quorate", "ctl", "queues", "declare", "orders"])
+    cluster.kill(2, 3)
+    retry(plan_has_the_metadata)
+
+
 def lose_majority(cluster: Cluster) -> None:
     cluster.found()
     cluster.kill(1, 2, 3)
@@ -68,8 +78,7 @@ ADD_ORDERS = PUT + """/exchanges/%2F/orders -d '{"type": "topic"}'"""
 
 # The pages that run. Each step runs once, before the first block that contains its text.
 PAGES: dict[str, dict[str, Step]] = {
-    TUTORIAL: {"/greetings": shell(ADD_GREETINGS)},
-    CLIENTS: {},
+    TUTORIAL: {"queues peek": shell("quorate ctl queues declare shipping; quorate ctl queues declare shipping.dead")},
     FAILOVER: {},
     ONCE: {},
     DEVICES: {},
@@ -82,7 +91,9 @@ PAGES: dict[str, dict[str, Step]] = {
         "queues move greetings": shell(ADD_GREETINGS),
         "forget node3": lose_node3,
     },
+    "how-to/delay-and-retry.md": {},
     "how-to/deploy.md": {},
+    "how-to/go-to-production.md": {},
     "how-to/link-clusters.md": {},
     "how-to/migrate-from-rabbitmq.md": {
         "config convert": shell("echo 'listeners.tcp.default = 5672' > rabbitmq.conf"),
@@ -90,13 +101,12 @@ PAGES: dict[str, dict[str, Step]] = {
     },
     "how-to/monitor.md": {},
     "how-to/recover.md": {
-        "--metadata": lambda cluster: cluster.kill(2, 3),
+        "cluster status": lose_two_nodes,
         "recover-lost-majority": lose_majority,
         "forget node2": lambda cluster: cluster.start(1),
     },
     "how-to/run-openstack.md": {},
     "how-to/secure-a-cluster.md": {},
     "how-to/troubleshoot.md": {},
-    "how-to/troubleshoot-by-symptom.md": {},
     "how-to/use-the-management-page.md": {"/trace": shell(f"quorate ctl users add ann s3cret; {ADD_ORDERS}")},
 }

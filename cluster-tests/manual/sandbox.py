@@ -11,6 +11,8 @@ from report import Failure, run
 # Every process in the namespaces ends with the first one.
 UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 ADDRESSES = [f"10.0.0.{number}" for number in range(1, 5)]
+# If this variable is not empty, a job prints the output of its shell blocks.
+SHOW = "MANUAL_SHOW"
 # The directories that belong to one node.
 NODE_MOUNTS = "mount -t tmpfs tmpfs /var/lib && mount -t tmpfs tmpfs /etc/quorate"
 
@@ -27,7 +29,7 @@ def obstacle() -> str | None:
     return None
 
 
-def start(folder: Path, broker: Path, job: str) -> bool:
+def start(folder: Path, broker: Path, job: str, show: bool = False) -> bool:
     """Runs a job of `jobs.py` in a new sandbox, and returns whether it passed."""
     for name in "bin", "layers", "work":
         (folder / name).mkdir(exist_ok=True)
@@ -38,6 +40,7 @@ def start(folder: Path, broker: Path, job: str) -> bool:
         "PATH": f"{folder}/bin:/usr/local/bin:{os.environ['PATH']}",
         "HOME": str(folder),
         "LANG": "C.UTF-8",
+        SHOW: "1" if show else "",
     }
     command = [*UNSHARE, sys.executable, "-B", str(Path(__file__).with_name("jobs.py")), job]
     return subprocess.run(command, cwd=folder / "work", env=environment, check=False).returncode == 0

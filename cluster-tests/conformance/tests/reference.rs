@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-const PAGE: &str = include_str!("../../../docs/reference/amqp-conformance.md");
+const PAGE: &str = include_str!("../../../docs/dev/AMQP-CONFORMANCE.md");
 /// Source files that hold tests' names, below this crate.
 const FOLDERS: [&str; 3] = ["src", "clients", "python"];
 

@@ -1,5 +1,5 @@
 //! Checks that histories keep the guarantees. Each file looks for breaches of one invariant, or of two that need the
-//! same books, in one pass. The invariants have the numbers of `docs/explanation/guarantees.md`.
+//! same books, in one pass. The invariants have the numbers of `docs/dev/details/guarantees.md`.
 //!
 //! Checkers know the plan and the events, nothing else. The tests of each have histories that it must accept, and
 //! histories that it must not.

@@ -1,5 +1,5 @@
 //! Checks what must hold, with one file for each invariant. Numbers such as I1 are those of
-//! `docs/explanation/guarantees.md`.
+//! `docs/dev/details/guarantees.md`.
 //!
 //! The invariants of clients are called by the [book](crate::oracle) of what clients saw; those of Raft are told what
 //! the replicas do.

@@ -1,4 +1,4 @@
-//! Counts how traffic and memory grow with the number of nodes and of queues, for `docs/explanation/sizing.md`.
+//! Counts how traffic and memory grow with the number of nodes and of queues, for `docs/dev/MEASUREMENTS.md`.
 //!
 //! The nodes run without faults and without a witness. RocksDB, TLS and the statistics of the management API are not
 //! simulated.

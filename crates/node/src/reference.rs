@@ -68,7 +68,7 @@ fn the_page_of_settings_is_what_the_code_says() {
         };
         format!("| `{}` | {default} | {} |", key.name, key.help)
     });
-    check("configuration.md", &table("| Key | Default | Description |", rows));
+    check("appendix-settings.md", &table("| Key | Default | Description |", rows));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn the_page_of_the_http_api_is_what_the_code_says() {
         let row = format!("| {} | `{}` | {} | {} |", route.method, route.path, route.does, route.access.word());
         (route.heading, row)
     });
-    check("http-api.md", &tables("| Method | Path | Description | Access |", rows));
+    check("appendix-routes.md", &tables("| Method | Path | Description | Access |", rows));
 }
 
 #[test]

@@ -20,7 +20,7 @@ use tempfile::TempDir;
 use self::ports::reserve_port;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
-const HTTP_API: &str = include_str!("../../../docs/reference/http-api.md");
+const HTTP_API: &str = include_str!("../../../docs/reference/appendix-routes.md");
 const METRICS: &str = include_str!("../../../docs/reference/metrics.md");
 const ALERTS: &str = include_str!("../../../docs/monitoring/alerts.yaml");
 /// Longest start of a node, on a machine that is busy with other tests.

@@ -53,7 +53,7 @@ mod tests {
     #[test]
     fn the_schema_and_the_reference_have_the_same_settings() {
         let mut reference = Reference::default();
-        reference.take("configuration.md", "| `log.json` |\n| `node.name` |\n| `listen.amqp` |\n");
+        reference.take("appendix-settings.md", "| `log.json` |\n| `node.name` |\n| `listen.amqp` |\n");
         let lines = |keys: Value, variables: &[&str]| {
             let config = json!({"properties": {"log": {"propertyNames": {"enum": keys}}}});
             compare(&config, &reference, &variables.iter().copied().collect()).lines()

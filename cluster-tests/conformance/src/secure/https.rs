@@ -19,7 +19,7 @@ pub(super) fn run(root: &Path, node: &Node, certificates: &Certificates, report:
     let mut command = Command::new("python3");
     command.arg("-B").arg(root.join("cluster-tests/conformance/clients/python/https.py")).args(node.http());
     // The node has a certificate of that authority by now.
-    command.arg(certificates.other_authority()).arg(root.join("docs/reference/http-api.md"));
+    command.arg(certificates.other_authority()).arg(root.join("docs/reference/appendix-routes.md"));
     let before = report.count();
     let ended: Result<()> = follow(&mut command, LIMIT, |line| report.line(line));
     if ended.is_err() || report.count() == before {

@@ -111,7 +111,7 @@ fn counted_by_system() -> Value {
     })
 }
 
-/// Fields of the Erlang runtime and of its file server, which tools require. `docs/reference/http-api.md` lists them.
+/// Fields of the Erlang runtime and of its file server, which tools require. `docs/dev/details/http-api.md` lists them.
 fn without_equivalent() -> Value {
     json!({
         "proc_total": TASKS_MAX, "gc_num": 0, "gc_bytes_reclaimed": 0, "metrics_gc_queue_length": {},

@@ -31,7 +31,7 @@ pub(crate) struct GroupBacklog {
     offer: Option<HeadOffer>,
 }
 
-// This is most of the memory of a group, which docs/explanation/sizing.md reports.
+// This is most of the memory of a group, which docs/dev/MEASUREMENTS.md reports.
 const _: () = assert!(size_of::<GroupBacklog>() <= 72);
 
 /// A message in a backlog.

@@ -9,7 +9,7 @@ use crate::{Grouping, Label, Labels, Selector};
 /// The deliveries whose steps are counted.
 const DELIVERIES: u64 = 300;
 
-/// Returns the smaller size of a test. Ten times `full` is the size that `docs/explanation/sizing.md` reports.
+/// Returns the smaller size of a test. Ten times `full` is the size that `docs/dev/MEASUREMENTS.md` reports.
 fn size(quick: u64, full: u64) -> u64 {
     if std::env::var_os("QUORATE_FULL_SIZES").is_some() { full } else { quick }
 }

@@ -4,7 +4,7 @@ use regex::Regex;
 
 use super::Source;
 
-const PAGES: [&str; 2] = ["docs/how-to/troubleshoot.md", "docs/how-to/troubleshoot-by-symptom.md"];
+const PAGES: [&str; 1] = ["docs/how-to/troubleshoot.md"];
 /// Stands on the page for the parts of a message that the code fills in.
 const FILLED_IN: &str = "...";
 
@@ -43,7 +43,7 @@ fn pattern(quote: &str) -> Regex {
 mod tests {
     use super::*;
 
-    const PAGE: &str = PAGES[1];
+    const PAGE: &str = PAGES[0];
 
     fn findings(page: &str) -> Vec<String> {
         let source = |path: &str, text: &str| Source { path: path.to_owned(), text: text.to_owned() };

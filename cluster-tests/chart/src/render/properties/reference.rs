@@ -40,7 +40,7 @@ impl Reference {
         for row in text.lines().filter(|line| line.starts_with('|')) {
             let mut quoted = row.split('`').skip(1).step_by(2);
             match (page, quoted.clone().next()) {
-                ("configuration.md", Some(key)) if row.starts_with("| `") && key.contains('.') => {
+                ("appendix-settings.md", Some(key)) if row.starts_with("| `") && key.contains('.') => {
                     self.settings.insert(key.to_owned());
                     self.variables.insert(format!("QUORATE_{}", key.replace('.', "_").to_uppercase()));
                 }
@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn names_are_read_from_the_tables() {
         let mut reference = Reference::default();
-        reference.take("configuration.md", "| Key |\n| `node.data_dir` | \"data\" |\nnot `QUORATE_NODENAME`\n");
+        reference.take("appendix-settings.md", "| Key |\n| `node.data_dir` | \"data\" |\nnot `QUORATE_NODENAME`\n");
         reference.take("metrics.md", "| `quorate_x_total` | counter | `reason` |\n");
         reference.take("ctl.md", "| Node | `--node ADDRESS` | `QUORATE_CTL_NODE` | `127.0.0.1:15672` |\n");
         assert!(reference.settings.contains("node.data_dir") && reference.metrics.contains("quorate_x_total"));

@@ -73,7 +73,7 @@ data:
 
     fn wrong_in(objects: &str) -> Vec<String> {
         let mut reference = Reference::default();
-        reference.take("configuration.md", "| `node.name` | |\n");
+        reference.take("appendix-settings.md", "| `node.name` | |\n");
         reference.take("ctl.md", "| `QUORATE_CTL_USER` |\n");
         wrong(|rendering, found| check(rendering, &reference, found), &Rendering::of(objects))
     }

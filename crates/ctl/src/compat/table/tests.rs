@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 
 use super::*;
 
-/// The page that names all commands.
-const PAGE: &str = include_str!("../../../../../docs/reference/ctl.md");
+/// The pages that name all commands.
+const PAGE: &str = concat!(
+    include_str!("../../../../../docs/reference/ctl.md"),
+    include_str!("../../../../../docs/dev/details/ctl.md")
+);
 
 #[test]
 fn every_command_is_there_once() {
