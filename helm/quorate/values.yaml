@@ -1,6 +1,6 @@
 # All values, with their defaults. None is required.
 
-# Number of nodes. Three tolerate the loss of any one. Scaling does not restart the remaining nodes.
+# Number of nodes. Three tolerate the loss of any one. Scaling does not restart the remaining nodes. 0 stops all nodes, and keeps their data.
 replicas: 3
 
 # Replaces the chart's name in the names of objects.
@@ -35,14 +35,17 @@ image:
 #     log: { json: true }
 config: {}
 
-# The first user, an administrator. These values only apply to a new cluster. To change the password later, also run: quorate ctl users password.
+# The first user, an administrator. Its name and password only apply to a new cluster. To change the password later, also run: quorate ctl users password.
 auth:
   # Name of the user.
   username: admin
   # Empty: generated, and kept across upgrades.
   password: ""
-  # Name of a Secret with the keys username and password, to use instead of these values.
+  # Name of a Secret with the keys username and password, to use instead of these values. Argo CD and `helm template` cannot read it: if its user
+  # is guest, also set username.
   existingSecret: ""
+  # Users that may log in only from a node's own pod, such as RabbitMQ's guest in imported definitions. The first user is exempt.
+  loopbackUsers: [guest]
 
 # Users, virtual hosts, queues, policies and so on, in the export format of RabbitMQ and Quorate. Nodes import them at startup if they have changed.
 definitions:
@@ -121,6 +124,8 @@ backup:
   keep: 7
   # Most bytes per second; 0 is no limit.
   rate: 20MiB
+  # A backup that is still pending or running after this time fails, so that the next one can start. The default is 23 hours.
+  deadlineSeconds: 82800
   # Compresses the files with zstd.
   compress: false
   # Public keys of age (age1...) to which the files are encrypted. Empty: no encryption.
@@ -172,6 +177,9 @@ ingress:
   path: /
   # Name of the Secret with the host's certificate. Empty: no TLS.
   tlsSecret: ""
+  # Also routes to nodes that are not ready, through the Service RELEASE-quorate-management, so that the UI works without a majority. A request may then reach
+  # a node that is restarting. Empty: true, unless the type, annotations, spec or overrides of the clients' Service are set, on which a controller may depend.
+  unreadyNodes: null
 
 # Restricts access to the ports. Port 25672 is for nodes only.
 networkPolicy:
@@ -189,7 +197,7 @@ metrics:
   # Scrapes the pods directly. Enable only one of the two monitors.
   podMonitor: { enabled: false, interval: 30s, labels: {} }
   # Alerting rules.
-  # backupHours is the age at which the last backup is overdue.
+  # backupHours is the age at which the last backup is overdue. With backup.schedule, so is a first backup that has not been completed by then.
   rules: { enabled: false, labels: {}, backupHours: 36 }
   # A dashboard, in a ConfigMap for Grafana's sidecar.
   dashboard: { enabled: false, labels: { grafana_dashboard: "1" }, annotations: {} }
@@ -257,6 +265,14 @@ rbac:
 syncJobs:
   # Jobs generate the password and certificates in the cluster, once, and decommission nodes before a scale-down. If disabled, each rendering has new secrets.
   enabled: true
+
+# The pods of backups, scale-downs, syncJobs and helm test. They do not get the nodes' podLabels and podAnnotations, because an injected sidecar would keep
+# them from finishing.
+jobs:
+  # Additional labels, such as { sidecar.istio.io/inject: "false" }.
+  podLabels: {}
+  # Additional annotations, such as { linkerd.io/inject: disabled }.
+  podAnnotations: {}
 
 # The pods' security context. Both contexts meet the "restricted" Pod Security Standard. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:

@@ -371,7 +371,7 @@ spec:
               key: username
               name: mq-quorate-admin
         - name: QUORATE_DEFAULTS_LOOPBACK_USERS
-          value: ""
+          value: guest
         - name: QUORATE_PEER_TLS_MODE
           value: required
         - name: QUORATE_PEER_TLS_CERTIFICATE
@@ -380,6 +380,8 @@ spec:
           value: /etc/quorate-peer-tls/tls.key
         - name: QUORATE_PEER_TLS_CA
           value: /etc/quorate-peer-tls/ca.crt
+        - name: TMPDIR
+          value: /var/lib/quorate
         image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -487,7 +489,9 @@ spec:
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       labels:
         app.kubernetes.io/component: node
         app.kubernetes.io/instance: mq
@@ -512,7 +516,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-03ec4a21
+  name: mq-quorate-scale-down-06cefde3
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -590,7 +594,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-edecf8fa
+  name: mq-quorate-secrets-e654e1d6
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

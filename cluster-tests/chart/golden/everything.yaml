@@ -528,6 +528,32 @@ spec:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/name: quorate
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+    team: shop
+  name: mq-quorate-management
+  namespace: messaging
+spec:
+  ports:
+  - name: http
+    port: 15672
+    targetPort: http
+  - name: https
+    port: 15671
+    targetPort: https
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/component: node
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/name: quorate
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -614,7 +640,7 @@ spec:
               key: username
               name: mq-quorate-admin
         - name: QUORATE_DEFAULTS_LOOPBACK_USERS
-          value: ""
+          value: guest
         - name: QUORATE_DEFINITIONS_FILE
           value: /etc/quorate-definitions/definitions.json
         - name: QUORATE_PEER_TLS_MODE
@@ -649,6 +675,8 @@ spec:
           value: "*:5555"
         - name: RUST_BACKTRACE
           value: "1"
+        - name: TMPDIR
+          value: /var/lib/quorate
         image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -793,7 +821,9 @@ spec:
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       labels:
         app.kubernetes.io/component: node
         app.kubernetes.io/instance: mq
@@ -820,16 +850,19 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-scale-down-b997f091
+  name: mq-quorate-scale-down-c0113c44
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
   backoffLimit: 4
   template:
     metadata:
+      annotations:
+        linkerd.io/inject: disabled
       labels:
         app.kubernetes.io/instance: mq
         app.kubernetes.io/name: quorate
+        sidecar.istio.io/inject: "false"
     spec:
       automountServiceAccountToken: true
       containers:
@@ -899,16 +932,19 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-secrets-38866e99
+  name: mq-quorate-secrets-3a2deb75
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800
   backoffLimit: 4
   template:
     metadata:
+      annotations:
+        linkerd.io/inject: disabled
       labels:
         app.kubernetes.io/instance: mq
         app.kubernetes.io/name: quorate
+        sidecar.istio.io/inject: "false"
     spec:
       automountServiceAccountToken: true
       containers:
@@ -948,6 +984,91 @@ spec:
       serviceAccountName: mq-quorate-sync
   ttlSecondsAfterFinished: 600
 ---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+    team: shop
+  name: mq-quorate
+  namespace: messaging
+spec:
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 82800
+      backoffLimit: 2
+      template:
+        metadata:
+          annotations:
+            linkerd.io/inject: disabled
+          labels:
+            app.kubernetes.io/instance: mq
+            app.kubernetes.io/name: quorate
+            sidecar.istio.io/inject: "false"
+        spec:
+          automountServiceAccountToken: false
+          containers:
+          - args:
+            - ctl
+            - backup
+            - create
+            - /backups
+            - --keep
+            - "7"
+            - --rate
+            - 20MiB
+            env:
+            - name: QUORATE_CTL_NODE
+              value: http://mq-quorate.messaging.svc:15672
+            - name: QUORATE_CTL_PASSWORD
+              valueFrom:
+                secretKeyRef:
+                  key: password
+                  name: mq-quorate-admin
+            - name: QUORATE_CTL_USER
+              valueFrom:
+                secretKeyRef:
+                  key: username
+                  name: mq-quorate-admin
+            image: quorate:0.5.0
+            imagePullPolicy: IfNotPresent
+            name: quorate
+            resources:
+              limits:
+                memory: 256Mi
+              requests:
+                cpu: 50m
+                memory: 64Mi
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            volumeMounts:
+            - mountPath: /backups
+              name: backups
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile:
+              type: RuntimeDefault
+          volumes:
+          - name: backups
+            persistentVolumeClaim:
+              claimName: backups
+  schedule: "@daily"
+---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -967,7 +1088,7 @@ spec:
       paths:
       - backend:
           service:
-            name: mq-quorate
+            name: mq-quorate-management
             port:
               name: http
         path: /
@@ -1248,6 +1369,14 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: QuorateBackupMissing
+      annotations:
+        summary: No backup has been completed. Check the pods of the CronJob mq-quorate.
+      expr: >-
+        absent(quorate_backup_last_timestamp_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"})
+      for: 180h
+      labels:
+        severity: warning
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -1279,12 +1408,14 @@ metadata:
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
+    linkerd.io/inject: disabled
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
+    sidecar.istio.io/inject: "false"
     team: shop
   name: mq-quorate-test
   namespace: messaging

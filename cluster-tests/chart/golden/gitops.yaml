@@ -233,7 +233,7 @@ spec:
               key: username
               name: mq-login
         - name: QUORATE_DEFAULTS_LOOPBACK_USERS
-          value: ""
+          value: guest
         - name: QUORATE_PEER_TLS_MODE
           value: required
         - name: QUORATE_PEER_TLS_CERTIFICATE
@@ -242,6 +242,8 @@ spec:
           value: /etc/quorate-peer-tls/tls.key
         - name: QUORATE_PEER_TLS_CA
           value: /etc/quorate-peer-tls/ca.crt
+        - name: TMPDIR
+          value: /var/lib/quorate
         image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -342,7 +344,9 @@ spec:
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       labels:
         app.kubernetes.io/component: node
         app.kubernetes.io/instance: mq

@@ -374,7 +374,7 @@ spec:
               key: username
               name: mq-quorate-admin
         - name: QUORATE_DEFAULTS_LOOPBACK_USERS
-          value: ""
+          value: guest
         - name: QUORATE_PEER_TLS_MODE
           value: required
         - name: QUORATE_PEER_TLS_CERTIFICATE
@@ -393,6 +393,8 @@ spec:
           value: "*:15671"
         - name: QUORATE_LISTEN_AMQP
           value: "off"
+        - name: TMPDIR
+          value: /var/lib/quorate
         image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -501,7 +503,9 @@ spec:
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       labels:
         app.kubernetes.io/component: node
         app.kubernetes.io/instance: mq
@@ -526,7 +530,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-8ed55d00
+  name: mq-quorate-scale-down-10d90fca
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -615,7 +619,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-e2eb993d
+  name: mq-quorate-secrets-e0ef77a3
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

@@ -384,7 +384,7 @@ spec:
               key: username
               name: mq-quorate-admin
         - name: QUORATE_DEFAULTS_LOOPBACK_USERS
-          value: ""
+          value: guest
         - name: QUORATE_PEER_TLS_MODE
           value: required
         - name: QUORATE_PEER_TLS_CERTIFICATE
@@ -405,6 +405,8 @@ spec:
           value: "*:5671"
         - name: QUORATE_LISTEN_HTTPS
           value: "*:15671"
+        - name: TMPDIR
+          value: /var/lib/quorate
         image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -515,7 +517,9 @@ spec:
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       labels:
         app.kubernetes.io/component: node
         app.kubernetes.io/instance: mq
@@ -540,7 +544,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-03ec4a21
+  name: mq-quorate-scale-down-06cefde3
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -618,7 +622,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-08eb41cf
+  name: mq-quorate-secrets-b3f19f4f
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

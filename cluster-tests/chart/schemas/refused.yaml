@@ -27,7 +27,8 @@
 - { says: resources, values: { resources: small } }
 
 # Impossible.
-- { says: replicas, values: { replicas: 0 } }
+- { says: replicas, values: { replicas: -1 } }
+- { says: would delete all volumes, values: { replicas: 0, persistence: { whenScaled: Delete } } }
 - { says: replicas, values: { replicas: -1 } }
 - { says: size, values: { persistence: { size: 10 GB } } }
 - { says: size, values: { persistence: { size: big } } }

@@ -8,7 +8,7 @@ peerTls: { optional: true }
 tls: { enabled: true, clientCertificates: requested, names: [mq.example.org, 192.0.2.7] }
 persistence: { storageClass: fast }
 service: { type: LoadBalancer, streams: true, mqtt: true, stomp: true, zeromq: true }
-ingress: { enabled: true, host: mq.example.org, tlsSecret: mq-ingress-tls }
+ingress: { enabled: true, host: mq.example.org, tlsSecret: mq-ingress-tls, unreadyNodes: true }
 networkPolicy:
   clients: [{ namespaceSelector: {} }]
   management: [{ namespaceSelector: { matchLabels: { team: operators } } }]
@@ -19,3 +19,5 @@ metrics:
   dashboard: { enabled: true }
 topologyOperator: { enabled: true }
 extraEnv: [{ name: RUST_BACKTRACE, value: "1" }]
+backup: { schedule: "@daily", volume: { persistentVolumeClaim: { claimName: backups } } }
+jobs: { podLabels: { sidecar.istio.io/inject: "false" }, podAnnotations: { linkerd.io/inject: disabled } }

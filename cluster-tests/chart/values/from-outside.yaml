@@ -1,5 +1,6 @@
 # Clients and administrators outside of Kubernetes.
 # renders: path_prefix = "/broker"
+# lacks: mq-quorate-management
 service:
   type: LoadBalancer
   annotations: { external-dns.alpha.kubernetes.io/hostname: mq.example.org }

@@ -1,4 +1,5 @@
 # Prometheus, its alerts, and a dashboard.
+# lacks: QuorateBackupMissing
 metrics:
   serviceMonitor: { enabled: true, interval: 15s, labels: { release: prometheus } }
   rules: { enabled: true, labels: { release: prometheus } }

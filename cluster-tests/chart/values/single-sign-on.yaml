@@ -3,6 +3,7 @@
 # renders: basic_auth_users = ["admin"]
 # renders: has a client secret, which is stored in a ConfigMap
 # renders: Single sign-on needs HTTPS
+# renders: name: mq-quorate-management
 config:
   auth: { backends_file: /etc/quorate-backends/backends.toml }
   management:

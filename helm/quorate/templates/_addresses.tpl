@@ -37,3 +37,13 @@ stream: 5552
 stream-tls: 5551
 {{- end }}
 {{- end }}
+
+{{/*
+The name of the Ingress's own Service, if it has one. By default it has none if the clients' Service is customised, because ingress controllers may depend on
+the type and annotations of that one.
+*/}}
+{{- define "quorate.managementService" -}}
+{{- $isPlain := and (eq .Values.service.type "ClusterIP") (not (or .Values.service.annotations .Values.service.spec .Values.overrides.service)) -}}
+{{- $isWanted := kindIs "invalid" .Values.ingress.unreadyNodes | ternary $isPlain .Values.ingress.unreadyNodes -}}
+{{- if and .Values.ingress.enabled $isWanted }}{{ include "quorate.fullname" . }}-management{{ end -}}
+{{- end }}

@@ -24,6 +24,11 @@ it. It is made once for each rendering and remembered among the values, since se
 {{ toJson .Values.credentials }}
 {{- end }}
 
+{{/* The first user's name. auth.username stands in for that of an existing Secret which cannot be read. */}}
+{{- define "quorate.firstUser" -}}
+{{ (include "quorate.credentials" . | fromJson).username | default .Values.auth.username }}
+{{- end }}
+
 {{- define "quorate.inUri" -}}
 {{ urlquery . | replace "+" "%20" }}
 {{- end }}

@@ -24,6 +24,9 @@
     {{- $wrong = append $wrong "definitions: set only one of inline, existingSecret and existingConfigMap" -}}
   {{- end -}}
 {{- end -}}
+{{- if and (not .Values.replicas) (eq .Values.persistence.whenScaled "Delete") -}}
+  {{- $wrong = append $wrong "replicas: 0 would delete all volumes; first upgrade with persistence.whenScaled: Retain" -}}
+{{- end -}}
 {{- if gt (int .Values.podDisruptionBudget.maxUnavailable) 1 -}}
   {{- $wrong = append $wrong "podDisruptionBudget.maxUnavailable: a queue with three replicas stops when two of them are evicted; set 1 or 0" -}}
 {{- end -}}
@@ -55,6 +58,12 @@
     {{- $wrong = append $wrong (printf "definitions.inline: not valid JSON: %s" $document.Error) -}}
   {{- else if not $known -}}
     {{- $wrong = append $wrong (printf "definitions.inline: the document has none of the sections %s" (join ", " $lists)) -}}
+  {{- else if and .Release.IsUpgrade (include "quorate.canLookUp" .) (eq (include "quorate.effectOnFirstUser" (list . $text)) "breaks") -}}
+    {{- /* Only an upgrade that would break a working login is refused. The other cases get a warning. */ -}}
+    {{- $imported := include "quorate.storedDefinitions" (list . "Secret" (printf "%s-import" (include "quorate.fullname" .))) -}}
+    {{- if not (include "quorate.effectOnFirstUser" (list . $imported)) -}}
+      {{- $wrong = append $wrong (include "quorate.firstUserIsReplaced" (list . "breaks")) -}}
+    {{- end -}}
   {{- end -}}
 {{- end -}}
 {{ toJson $wrong }}

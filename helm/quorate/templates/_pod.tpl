@@ -191,8 +191,8 @@ imagePullSecrets:
 - name: {{ $variable }}
   valueFrom: { secretKeyRef: { name: {{ include "quorate.adminSecret" $ | quote }}, key: {{ $key }} } }
 {{- end }}
-{{- /* Empty: the first user may log in from everywhere. */}}
-- { name: QUORATE_DEFAULTS_LOOPBACK_USERS, value: "" }
+{{- /* The first user logs in from the Jobs' pods. */}}
+- { name: QUORATE_DEFAULTS_LOOPBACK_USERS, value: {{ without (dig "loopbackUsers" (list "guest") .Values.auth) (include "quorate.firstUser" .) | join "," | quote }} }
 {{- if (.Values.storeKey).existingSecret }}
 - { name: QUORATE_STORAGE_KEY_FILE, value: /etc/quorate-store-key/key }
 {{- end }}
@@ -223,5 +223,9 @@ imagePullSecrets:
 {{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
+{{- end }}
+{{- /* For a backup that is piped to restore-queue. The root is read-only, and an emptyDir would make `kubectl drain` refuse the pod. */}}
+{{- if not (regexMatch `"name":"TMPDIR"|"mountPath":"/tmp/?"` (list .Values.extraEnv .Values.extraVolumeMounts .Values.overrides | toJson)) }}
+- { name: TMPDIR, value: /var/lib/quorate }
 {{- end }}
 {{- end }}

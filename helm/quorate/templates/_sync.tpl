@@ -41,12 +41,13 @@ hash of its contents. A finished Job expires, and the next `kubectl apply` runs 
 */}}
 {{- define "quorate.syncJob" -}}
 {{- $root := .root -}}
-{{- $hash := list .pod (get $root.Values.overrides .override) | toJson | sha256sum | trunc 8 -}}
+{{- $podMetadata := include "quorate.toolMetadata" $root | fromYaml -}}
+{{- $hash := list .pod $podMetadata (get $root.Values.overrides .override) | toJson | sha256sum | trunc 8 -}}
 {{- $prefix := include "quorate.fullname" $root | trunc (sub 53 (len .task) | int) | trimSuffix "-" -}}
 {{- $metadata := include "quorate.metadata" (list $root (printf "%s-%s-%s" $prefix .task $hash) dict (include "quorate.syncHook" . | fromYaml)) | fromYaml -}}
 {{- $pod := merge (dict "serviceAccountName" (include "quorate.syncAccount" $root)) (fromYaml .pod) -}}
 {{- $_ := set $pod "automountServiceAccountToken" true -}}
-{{- $template := dict "metadata" (dict "labels" (include "quorate.releaseLabels" $root | fromYaml)) "spec" $pod -}}
+{{- $template := dict "metadata" $podMetadata "spec" $pod -}}
 {{- $spec := dict "backoffLimit" 4 "activeDeadlineSeconds" .seconds "ttlSecondsAfterFinished" 600 "template" $template -}}
 {{- include "quorate.object" (list $root .override (dict "apiVersion" "batch/v1" "kind" "Job" "metadata" $metadata "spec" $spec | toYaml)) -}}
 {{- end }}

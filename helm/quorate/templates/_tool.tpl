@@ -1,3 +1,11 @@
+{{/* The metadata of a Job's pod. */}}
+{{- define "quorate.toolMetadata" -}}
+labels: {{- merge (include "quorate.releaseLabels" . | fromYaml) ((.Values.jobs).podLabels | default dict) | toYaml | nindent 2 }}
+{{- with (.Values.jobs).podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
 {{/* The spec of a pod that runs one command of the binary: (dict "root" $ "args" (list ...)). It ends within the container, so that callers can add fields. */}}
 {{- define "quorate.toolPod" -}}
 {{- $root := .root -}}

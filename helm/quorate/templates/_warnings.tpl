@@ -18,6 +18,13 @@
 {{- else if regexMatch "^\ufeff|[\r\n]$" (.Values.auth.password | default "") -}}
   {{- $warnings = append $warnings "auth.password begins with a byte-order mark or ends with a line break, which is part of the password." -}}
 {{- end -}}
+{{- $definitions := include "quorate.definitions" . -}}
+{{- range $kind, $name := dict "Secret" .Values.definitions.existingSecret "ConfigMap" .Values.definitions.existingConfigMap -}}
+  {{- if $name }}{{ $definitions = include "quorate.storedDefinitions" (list $ $kind $name) }}{{ end -}}
+{{- end -}}
+{{- with include "quorate.effectOnFirstUser" (list . $definitions) -}}
+  {{- $warnings = append $warnings (include "quorate.firstUserIsReplaced" (list $ .)) -}}
+{{- end -}}
 {{- range $key := list "storageClass" "defaultStorageClass" -}}
   {{- if and (get ($.Values.global | default dict) $key) (not $.Values.persistence.storageClass) -}}
     {{- $warnings = append $warnings (printf "global.%s has no effect on this chart. Set persistence.storageClass when you install it." $key) -}}

@@ -20,12 +20,16 @@ metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .))
 spec:
   schedule: {{ $backup.schedule | quote }}
   concurrencyPolicy: Forbid
+  {{- if not .Values.replicas }}
+  suspend: true
+  {{- end }}
   jobTemplate:
     spec:
       backoffLimit: 2
+      {{- /* Without it, one pod that never starts would stop all later backups. */}}
+      activeDeadlineSeconds: {{ dig "deadlineSeconds" 82800 $backup | int }}
       template:
-        metadata:
-          labels: {{- include "quorate.releaseLabels" . | nindent 12 }}
+        metadata: {{- include "quorate.toolMetadata" . | nindent 10 }}
         spec: {{- toYaml $pod | nindent 10 }}
 {{- end }}
 

@@ -15,7 +15,7 @@ spec:
           - path: {{ .Values.ingress.path | quote }}
             pathType: Prefix
             backend:
-              service: { name: {{ include "quorate.fullname" . | quote }}, port: { name: {{ ternary "http" "https" .Values.tls.plaintext }} } }
+              service: { name: {{ include "quorate.managementService" . | default (include "quorate.fullname" .) | quote }}, port: { name: {{ ternary "http" "https" .Values.tls.plaintext }} } }
       {{- with .Values.ingress.host }}
       host: {{ . | quote }}
       {{- end }}

@@ -17,13 +17,14 @@ spec:
   backoffLimit: 0
   activeDeadlineSeconds: 660
   template:
-    metadata:
-      labels: {{- include "quorate.releaseLabels" . | nindent 8 }}
+    metadata: {{- include "quorate.toolMetadata" . | nindent 6 }}
     spec: {{- include "quorate.scaleDownPod" . | nindent 6 }}
 {{- end }}
 
 {{- $there := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.fullname" .) | default dict }}
-{{- if include "quorate.hasSyncJobs" . }}
+{{- if not .Values.replicas }}
+{{- /* All nodes stop, and stay members. */}}
+{{- else if include "quorate.hasSyncJobs" . }}
 {{- include "quorate.syncJob" (dict "root" . "override" "scaleDownJob" "task" "scale-down" "seconds" 660 "pod" (include "quorate.scaleDownPod" .)) }}
 {{- else if gt (dig "spec" "replicas" 0 $there | int) (int .Values.replicas) }}
 {{- include "quorate.object" (list . "scaleDownJob" (include "quorate.scaleDownJob" .)) }}

@@ -23,7 +23,7 @@ spec:
 {{- end }}
 {{- include "quorate.object" (list . "service" (include "quorate.service" .)) }}
 
-{{- /* Gives each node a name of its own, also while it is not ready. By its label the ServiceMonitor finds this one of the two. */}}
+{{- /* Gives each node a name of its own, also while it is not ready. By its label the ServiceMonitor finds this one. */}}
 {{- define "quorate.headlessService" -}}
 apiVersion: v1
 kind: Service
@@ -45,3 +45,23 @@ spec:
     {{- end }}
 {{- end }}
 {{- include "quorate.object" (list . "headlessService" (include "quorate.headlessService" .)) }}
+
+{{- /* Without a majority no node is ready, and the management UI is needed most. */}}
+{{- define "quorate.managementServiceObject" -}}
+apiVersion: v1
+kind: Service
+metadata: {{- include "quorate.metadata" (list . (include "quorate.managementService" .)) | nindent 2 }}
+spec:
+  publishNotReadyAddresses: true
+  selector: {{- include "quorate.nodeLabels" . | nindent 4 }}
+  ports:
+    {{- if .Values.tls.plaintext }}
+    - { name: http, port: 15672, targetPort: http }
+    {{- end }}
+    {{- if .Values.tls.enabled }}
+    - { name: https, port: 15671, targetPort: https }
+    {{- end }}
+{{- end }}
+{{- if include "quorate.managementService" . }}
+{{- include "quorate.object" (list . "managementService" (include "quorate.managementServiceObject" .)) }}
+{{- end }}

@@ -16,7 +16,10 @@ spec:
     whenDeleted: {{ .Values.persistence.whenDeleted }}
     whenScaled: {{ .Values.persistence.whenScaled }}
   volumeClaimTemplates:
-    - metadata:
+    {{- /* The API server adds these two, and Argo CD with server-side apply would report the difference. */}}
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
         labels: {{- include "quorate.nodeLabels" . | nindent 10 }}
         {{- with .Values.persistence.annotations }}

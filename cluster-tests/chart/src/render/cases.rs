@@ -1,6 +1,7 @@
 //! What users want of the chart: a file of values for each, rendered as Helm does it for them.
 //!
-//! A file may say in its first lines `# release: NAME`, `# arguments: --is-upgrade ...` and, repeatedly, `# renders: TEXT`.
+//! A file may say in its first lines `# release: NAME`, `# arguments: --is-upgrade ...` and, repeatedly, `# renders: TEXT`
+//! and `# lacks: TEXT`.
 
 use std::{
     fs,
@@ -29,6 +30,8 @@ pub(super) struct Case {
     arguments: Vec<String>,
     /// Texts that the output must contain.
     expected: Vec<String>,
+    /// Texts that it must not contain.
+    unexpected: Vec<String>,
 }
 
 /// What Helm made of a case.
@@ -56,12 +59,14 @@ fn read_file(file: PathBuf) -> Result<Case> {
     let text = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
     let values = manifest::read(&text).with_context(|| format!("{} is no YAML", file.display()))?.into_iter().next();
     let said = |what: &str| text.lines().find_map(|line| line.strip_prefix("# ")?.strip_prefix(what));
+    let all = |prefix| text.lines().filter_map(|line| line.strip_prefix(prefix)).map(str::to_owned).collect();
     Ok(Case {
         name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
         values: values.unwrap_or_default(),
         release: said("release: ").unwrap_or(RELEASE).to_owned(),
         arguments: said("arguments: ").unwrap_or_default().split_whitespace().map(str::to_owned).collect(),
-        expected: text.lines().filter_map(|line| line.strip_prefix("# renders: ")).map(str::to_owned).collect(),
+        expected: all("# renders: "),
+        unexpected: all("# lacks: "),
     })
 }
 
@@ -81,6 +86,9 @@ impl Case {
         let text = self.text(helm, &self.values, &[])?;
         for expected in &self.expected {
             ensure!(text.contains(expected.as_str()), "the output lacks `{expected}`");
+        }
+        for unexpected in &self.unexpected {
+            ensure!(!text.contains(unexpected.as_str()), "the output has `{unexpected}`");
         }
         let objects = manifest::read(&text)?;
         let nodes = manifest::of_kind(&objects, "StatefulSet").find_map(|object| object["spec"]["replicas"].as_u64());

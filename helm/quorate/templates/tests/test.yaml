@@ -3,7 +3,8 @@
 apiVersion: v1
 kind: Pod
 {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
-metadata: {{- include "quorate.metadata" (list . (printf "%s-test" (include "quorate.fullname" .)) dict $hook) | nindent 2 }}
+{{- $pod := include "quorate.toolMetadata" . | fromYaml }}
+metadata: {{- include "quorate.metadata" (list . (printf "%s-test" (include "quorate.fullname" .)) $pod.labels (merge $hook ($pod.annotations | default dict))) | nindent 2 }}
 spec:
   {{- $env := list (dict "name" "QUORATE_TEST_AMQP" "value" (include "quorate.amqpAddress" .)) }}
   {{- include "quorate.tool" (dict "root" . "args" (list "helm-test") "env" $env) | nindent 2 }}
