@@ -1,9 +1,12 @@
 //! The container image: one layer with the binary and what it looks for, and the descriptions of it that OCI and Docker
 //! want, in a tar file. No container engine is needed.
 
+mod compat;
+
 use std::{
     fs::{self, File},
     io::BufWriter,
+    path::PathBuf,
 };
 
 use anyhow::{Context, Result};
@@ -22,10 +25,8 @@ const USER: u32 = 65532;
 const DATA: &str = "/var/lib/quorate";
 /// AMQP, AMQP over TLS, HTTP, HTTPS, metrics, other nodes, the stream protocol without and with TLS.
 const PORTS: [u16; 8] = [5672, 5671, 15672, 15671, 15692, 25672, 5552, 5551];
-/// What the broker is told by variables, unless whoever starts the container says otherwise.
-const ENVIRONMENT: [&str; 6] = [
-    "PATH=/usr/bin",
-    "QUORATE_NODE_DATA_DIR=/var/lib/quorate",
+/// The variables that make the broker listen on all addresses.
+const LISTENERS: [&str; 4] = [
     "QUORATE_LISTEN_AMQP=*:5672",
     "QUORATE_LISTEN_HTTP=*:15672",
     "QUORATE_LISTEN_PROMETHEUS=*:15692",
@@ -40,6 +41,42 @@ pub(crate) struct ImageArgs {
     /// The image's name, without the version
     #[arg(long, default_value = "quorate")]
     name: String,
+    /// Makes the variant that replaces RabbitMQ's image, with the shell from this unpacked package busybox-static
+    #[arg(long, value_name = "FOLDER")]
+    compat: Option<PathBuf>,
+}
+
+/// What differs between the ordinary image and its variant.
+struct Flavor {
+    /// Follows the version in the tag and in the file's name.
+    suffix: &'static str,
+    /// The files in addition to those of [`root`].
+    files: Vec<Entry>,
+    environment: Vec<String>,
+    entrypoint: &'static [&'static str],
+    command: &'static str,
+    volume: &'static str,
+    license: String,
+}
+
+impl Flavor {
+    fn ordinary() -> Self {
+        Flavor {
+            suffix: "",
+            files: Vec::new(),
+            environment: environment(DATA),
+            entrypoint: &["/usr/bin/quorate"],
+            command: "server",
+            volume: DATA,
+            license: LICENSE.to_owned(),
+        }
+    }
+}
+
+/// Returns the variables that a container has unless it overrides them.
+fn environment(data: &str) -> Vec<String> {
+    let own = ["PATH=/usr/bin".to_owned(), format!("QUORATE_NODE_DATA_DIR={data}")];
+    own.into_iter().chain(LISTENERS.map(str::to_owned)).collect()
 }
 
 /// Makes the image and tells how to load it.
@@ -49,14 +86,16 @@ pub(crate) struct ImageArgs {
 pub(crate) fn run(args: &ImageArgs) -> Result<()> {
     let origin = &args.origin;
     let binary = fs::read(&origin.binary).with_context(|| format!("cannot read {}", origin.binary.display()))?;
-    let layout = layout(binary, args)?;
+    let flavor = args.compat.as_deref().map_or_else(|| Ok(Flavor::ordinary()), compat::flavor)?;
+    let layout = layout(binary, args, &flavor)?;
+    let version = format!("{}{}", origin.version, flavor.suffix);
     fs::create_dir_all(&origin.to).with_context(|| format!("cannot make {}", origin.to.display()))?;
-    let file = origin.to.join(format!("quorate-{}-{}.tar", origin.version, origin.arch));
+    let file = origin.to.join(format!("quorate-{version}-{}.tar", origin.arch));
     let fresh = file.with_extension("tar.new");
     let target = File::create(&fresh).with_context(|| format!("cannot write {}", fresh.display()))?;
     tree::write_tar(&layout.files, 0, BufWriter::new(target))?;
     fs::rename(&fresh, &file).with_context(|| format!("cannot write {}", file.display()))?;
-    println!("{} has the image {}:{}", file.display(), args.name, origin.version);
+    println!("{} has the image {}:{version}", file.display(), args.name);
     println!("{}", layout.digest);
     println!("load it: podman load -i FILE, docker load -i FILE, or ctr --namespace k8s.io images import FILE");
     Ok(())
@@ -121,25 +160,28 @@ struct Layout {
     digest: String,
 }
 
-fn layout(binary: Vec<u8>, args: &ImageArgs) -> Result<Layout> {
+fn layout(binary: Vec<u8>, args: &ImageArgs, flavor: &Flavor) -> Result<Layout> {
+    let mut entries = root(binary);
+    entries.extend_from_slice(&flavor.files);
     let mut layer = Vec::new();
     // Dates are no part of the layer, so that registries keep one copy while the binary is the same.
-    tree::write_tar(&root(binary), 0, &mut layer)?;
+    tree::write_tar(&entries, 0, &mut layer)?;
     let diff = format!("sha256:{}", hex(&layer));
     let layer = Blob::new(tree::gzip(&layer)?);
-    let config = Blob::json(&config(&args.origin, &diff)?);
+    let config = Blob::json(&config(&args.origin, flavor, &diff)?);
     let manifest = Blob::json(&json!({
         "schemaVersion": 2,
         "mediaType": "application/vnd.oci.image.manifest.v1+json",
         "config": config.descriptor("application/vnd.oci.image.config.v1+json"),
         "layers": [layer.descriptor("application/vnd.oci.image.layer.v1.tar+gzip")],
     }));
-    let tag = format!("{}:{}", args.name, args.origin.version);
+    let version = format!("{}{}", args.origin.version, flavor.suffix);
+    let tag = format!("{}:{version}", args.name);
     let mut described = manifest.descriptor("application/vnd.oci.image.manifest.v1+json");
     described["platform"] = json!({ "architecture": architecture(&args.origin.arch)?, "os": "linux" });
     // Docker and containerd take the name of the image from the second, tools of OCI its tag from the first.
     described["annotations"] =
-        json!({ "org.opencontainers.image.ref.name": args.origin.version, "io.containerd.image.name": full(&tag) });
+        json!({ "org.opencontainers.image.ref.name": version, "io.containerd.image.name": full(&tag) });
     let index = json!({
         "schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": [described],
     });
@@ -157,13 +199,13 @@ fn layout(binary: Vec<u8>, args: &ImageArgs) -> Result<Layout> {
 }
 
 /// What a runtime is told about the container.
-fn config(origin: &Origin, diff: &str) -> Result<Value> {
+fn config(origin: &Origin, flavor: &Flavor, diff: &str) -> Result<Value> {
     let created = OffsetDateTime::from_unix_timestamp(origin.epoch.into())?.format(&Rfc3339)?;
     let mut labels = json!({
         "org.opencontainers.image.title": "Quorate",
         "org.opencontainers.image.description": SUMMARY,
         "org.opencontainers.image.version": origin.version,
-        "org.opencontainers.image.licenses": LICENSE,
+        "org.opencontainers.image.licenses": flavor.license,
         "org.opencontainers.image.created": created,
     });
     if !origin.revision.is_empty() {
@@ -178,11 +220,11 @@ fn config(origin: &Origin, diff: &str) -> Result<Value> {
         "config": {
             "User": format!("{USER}:{USER}"),
             "ExposedPorts": ports,
-            "Env": ENVIRONMENT,
-            "Entrypoint": ["/usr/bin/quorate"],
-            "Cmd": ["server"],
-            "Volumes": { DATA: {} },
-            "WorkingDir": DATA,
+            "Env": flavor.environment,
+            "Entrypoint": flavor.entrypoint,
+            "Cmd": [flavor.command],
+            "Volumes": { flavor.volume: {} },
+            "WorkingDir": flavor.volume,
             "StopSignal": "SIGTERM",
             "Labels": labels,
             // Docker's own; others pass over it.
@@ -231,7 +273,8 @@ mod tests {
             arch: "aarch64".to_owned(),
             to: "t".into(),
         };
-        layout(b"program".to_vec(), &ImageArgs { origin, name: "example.org/quorate".to_owned() }).unwrap()
+        let args = ImageArgs { origin, name: "example.org/quorate".to_owned(), compat: None };
+        layout(b"program".to_vec(), &args, &Flavor::ordinary()).unwrap()
     }
 
     #[test]

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::{
     cargo, install, paths,
     pgo::{self, Rustflag},
-    rocksdb, shell,
+    python, rocksdb, shell, tools,
 };
 
 /// The linker that makes a program static although crates ask for shared libraries: it gives the compiler all arguments
@@ -27,6 +27,11 @@ done
 exec "${LINKED_BY:-cc}" "$@"
 "#;
 
+/// The Debian package with the shell of the image `-compat`.
+pub(crate) const BUSYBOX: &str = "busybox-static";
+/// The tests that run the images.
+const TESTS: &str = "cluster-tests/containers";
+
 /// What to make.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ImageArgs {
@@ -36,6 +41,12 @@ pub struct ImageArgs {
     /// The processor, as in `uname -m`: x86_64 or aarch64
     #[arg(long, value_name = "PROCESSOR", default_value = env::consts::ARCH)]
     arch: String,
+    /// Makes the variant that replaces RabbitMQ's image in tests: it has a shell, and lets guest in. Needs Debian
+    #[arg(long)]
+    compat: bool,
+    /// Runs both images under podman, with Testcontainers and Compose. Needs Debian and root
+    #[arg(long = "try", conflicts_with_all = ["name", "arch", "compat", "to"])]
+    is_trial: bool,
     /// Optimise with a profile: build twice, and train the first build on a local cluster. Needs llvm-profdata
     #[arg(long)]
     pgo: bool,
@@ -51,9 +62,56 @@ pub struct ImageArgs {
 pub fn run(args: &ImageArgs) -> Result<()> {
     let root = paths::root()?;
     let folder = args.to.clone().unwrap_or_else(|| root.join("target/image"));
+    ensure!(!args.compat || args.arch == env::consts::ARCH, "--compat needs a machine with the image's processor");
+    let busybox = args.compat.then(|| install::unpack(BUSYBOX, &[])).transpose()?;
     let binary = static_binary(&root, &args.arch, args.pgo)?;
+    if args.is_trial {
+        return try_out(&root, &binary);
+    }
     let mut command = packaging(&root, "image", &binary, &folder)?;
+    if let Some(busybox) = busybox {
+        command.arg("--compat").arg(busybox);
+    }
     shell::run(command.args(["--name", &args.name, "--arch", &args.arch]))
+}
+
+/// Writes the ordinary image and its variant, with a static binary for this machine's processor.
+pub(crate) fn write_both(root: &Path, binary: &Path, folder: &Path) -> Result<()> {
+    let mut command = packaging(root, "image", binary, folder)?;
+    shell::run(command.args(["--arch", env::consts::ARCH]))?;
+    shell::run(command.arg("--compat").arg(install::unpack(BUSYBOX, &[])?))
+}
+
+/// Makes both images of a static binary, and runs them under podman.
+///
+/// # Errors
+/// When a tool cannot be installed, or a test fails.
+pub fn try_out(root: &Path, binary: &Path) -> Result<()> {
+    if !install::is_root() || !install::is_debian() {
+        println!("skipped: the tests with containers need Debian and root");
+        return Ok(());
+    }
+    let images = root.join("target/containers");
+    write_both(root, binary, &images)?;
+    install::ensure(&["aardvark-dns", "conmon", "crun", "iproute2", "iptables", "netavark"])?;
+    // Installing it would enable its services.
+    let podman = install::unpack_with_libraries("podman")?.join("usr/bin/podman");
+    let compose = tools::COMPOSE.program()?;
+    let requirements = fs::read_to_string(root.join(TESTS).join("requirements.txt"))?;
+    let python = python::environment(&paths::cache()?.join("containers"), &requirements.lines().collect::<Vec<_>>())?;
+    let mut tests = Command::new(python);
+    tests.arg("-B").arg(root.join(TESTS));
+    tests.arg("--podman").arg(podman).arg("--compose").arg(compose).arg("--images").arg(images);
+    shell::run(tests.args(["--version", env!("CARGO_PKG_VERSION")]))
+}
+
+/// Returns the program in an unpacked `busybox-static`. Debian 13 has moved it below `usr`.
+///
+/// # Errors
+/// When the folder has none.
+pub fn busybox_in(package: &Path) -> Result<PathBuf> {
+    let mut places = ["usr/bin/busybox", "bin/busybox"].into_iter().map(|path| package.join(path));
+    places.find(|file| file.is_file()).with_context(|| format!("{} has no busybox", package.display()))
 }
 
 /// Builds the broker for a processor as a program that needs no library of the system it runs on; returns the path of a

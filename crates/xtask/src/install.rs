@@ -74,11 +74,11 @@ pub fn missing_build_tools() -> Vec<&'static str> {
     packages
 }
 
-fn is_debian() -> bool {
+pub(crate) fn is_debian() -> bool {
     Path::new("/etc/debian_version").exists() && shell::which("apt-get").is_some()
 }
 
-fn is_root() -> bool {
+pub(crate) fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 
@@ -150,9 +150,13 @@ pub(crate) fn unpack_with_libraries(package: &str) -> Result<PathBuf> {
     let folder = unpack(package, &[])?;
     let listing = shell::capture(Command::new("apt-cache").args(["depends", package]).env("LC_ALL", "C"))?;
     let dependencies = listing.lines().filter_map(|line| line.trim().strip_prefix("Depends: "));
-    let missing: Vec<_> = dependencies.filter(|name| name.starts_with("lib") && !is_installed(name)).collect();
-    install(&missing)?;
+    ensure(&dependencies.filter(|name| name.starts_with("lib")).collect::<Vec<_>>())?;
     Ok(folder)
+}
+
+/// Installs those of the Debian packages that are missing.
+pub(crate) fn ensure(packages: &[&str]) -> Result<()> {
+    install(&packages.iter().copied().filter(|name| !is_installed(name)).collect::<Vec<_>>())
 }
 
 fn is_installed(package: &str) -> bool {

@@ -29,6 +29,7 @@ mod pgo;
 pub mod process;
 pub mod python;
 pub mod rabbitmq;
+pub mod release;
 mod released;
 pub mod rocksdb;
 mod shared_target;

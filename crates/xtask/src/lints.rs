@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{cargo, faults, paths, python, shell};
+use crate::{cargo, faults, paths, python, shell, tools};
 
 /// The workspaces of the checkout.
 pub(crate) const MANIFESTS: [&str; 2] = ["Cargo.toml", faults::SHIM];
@@ -18,13 +18,14 @@ pub(crate) const MANIFESTS: [&str; 2] = ["Cargo.toml", faults::SHIM];
 pub(crate) const NATS_LOAD: &str = "cluster-tests/nats";
 
 /// The Python programs that are linted and type-checked.
-const PYTHON_FOLDERS: [&str; 9] = [
+const PYTHON_FOLDERS: &[&str] = &[
     "clients/python",
     "cluster-tests/compatibility",
     "cluster-tests/conformance/amqp10/python",
     "cluster-tests/conformance/monitoring",
     "cluster-tests/conformance/protocols",
     "cluster-tests/conformance/python/conversions",
+    "cluster-tests/containers",
     "cluster-tests/links",
     "cluster-tests/manual",
     "cluster-tests/openstack",
@@ -64,6 +65,16 @@ pub(crate) fn check_go(root: &Path) -> Result<()> {
     let changes = shell::capture(Command::new("gofmt").args(["-l", NATS_LOAD]).current_dir(root))?;
     ensure!(changes.trim().is_empty(), "a file is not formatted: run gofmt -w {NATS_LOAD}");
     shell::run(Command::new("go").arg("vet").current_dir(root.join(NATS_LOAD)))
+}
+
+/// Checks the workflows of GitHub Actions.
+///
+/// # Errors
+/// When actionlint has a finding, or cannot be installed.
+pub fn check_workflows(root: &Path) -> Result<()> {
+    shell::run(Command::new(tools::ACTIONLINT.program()?).current_dir(root))?;
+    println!("ok - the workflows pass actionlint");
+    Ok(())
 }
 
 /// Checks the format.

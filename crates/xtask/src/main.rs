@@ -5,7 +5,8 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use xtask::{
-    bench, chart, cluster, demo, docs, faults, fix, fuzz, image, onto_path, openstack, package, sim, test, tidy, verify,
+    bench, chart, cluster, demo, docs, faults, fix, fuzz, image, onto_path, openstack, package, release, sim, test,
+    tidy, verify,
 };
 
 /// Quorate's tasks
@@ -21,6 +22,8 @@ enum Task {
     Image(image::ImageArgs),
     /// Packages with a static binary: .deb, .rpm and an archive
     Package(package::PackageArgs),
+    /// Everything that a release publishes, with checksums, a bill of materials and notes
+    Release(release::ReleaseArgs),
     /// Everything a change must pass; with --full, everything a release must pass
     Test(test::TestArgs),
     /// Formatting, lints, tidiness, documentation; changes nothing
@@ -53,6 +56,7 @@ fn main() -> ExitCode {
         Task::Install(args) => onto_path::run(args),
         Task::Image(args) => image::run(&args),
         Task::Package(args) => package::run(&args),
+        Task::Release(args) => release::run(&args),
         Task::Test(args) => test::run_with(&args),
         Task::Verify => verify::run(),
         Task::Fix => fix::run(),

@@ -35,7 +35,7 @@ pub fn run(args: &PackageArgs) -> Result<()> {
     let binary = image::static_binary(&root, env::consts::ARCH, args.pgo)?;
     let what = if args.is_trial { "try" } else { "package" };
     let mut command = image::packaging(&root, what, &binary, &folder)?;
-    command.arg("--cargo-deb").arg(cargo_deb);
+    command.args(["--arch", env::consts::ARCH, "--cargo-deb"]).arg(cargo_deb);
     if let Some(version) = &args.as_version {
         command.args(["--version", version]);
     }

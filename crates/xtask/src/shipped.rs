@@ -102,7 +102,7 @@ fn find(folder: &Path, ending: &str) -> Result<PathBuf> {
 }
 
 /// Checks that a broker names the checkout's version and commit.
-fn check_version(broker: &Path) -> Result<()> {
+pub(crate) fn check_version(broker: &Path) -> Result<()> {
     let printed = shell::capture(Command::new(broker).arg("--version"))?;
     let commit = git::resolve(&paths::root()?, "HEAD")?;
     let expected = format!("{} {} ({commit:.8})", cargo::BROKER, env!("CARGO_PKG_VERSION"));

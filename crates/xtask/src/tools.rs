@@ -1,12 +1,13 @@
-//! Cargo subcommands that tasks need, installed in the cache folder once for all clones.
+//! Programs that tasks need, installed in the cache folder once for all clones.
 
 use std::{
     env,
     ffi::OsString,
     path::{Path, PathBuf},
+    process::Command,
 };
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use crate::{cargo, paths, shell};
 
@@ -45,5 +46,39 @@ impl Tool {
         let program = self.program(root)?;
         let path = env::var_os("PATH").unwrap_or_default();
         Ok(env::join_paths(program.parent().map(Path::to_owned).into_iter().chain(env::split_paths(&path)))?)
+    }
+}
+
+/// A program from conda-forge in a fixed version.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CondaTool {
+    name: &'static str,
+    package: &'static str,
+    version: &'static str,
+}
+
+/// Checks the workflows of GitHub Actions.
+pub(crate) const ACTIONLINT: CondaTool = CondaTool { name: "actionlint", package: "actionlint", version: "1.7.12" };
+/// Runs Compose files.
+pub(crate) const COMPOSE: CondaTool = CondaTool { name: "docker-compose", package: "docker-compose", version: "5.5.1" };
+/// Packs the chart.
+pub(crate) const HELM: CondaTool = CondaTool { name: "helm", package: "kubernetes-helm", version: "4.2.0" };
+
+impl CondaTool {
+    /// Installs the program if it is missing, and returns its path. Without micromamba, one on `PATH` is used.
+    pub(crate) fn program(self) -> Result<PathBuf> {
+        let CondaTool { name, package, version } = self;
+        let folder = paths::cache()?.join("tools").join(format!("{package}-{version}"));
+        let program = folder.join("bin").join(name);
+        if !program.is_file() {
+            let Some(micromamba) = shell::which("micromamba") else {
+                return shell::which(name).with_context(|| format!("please install {name} or micromamba"));
+            };
+            println!("installing {name}, once on this machine");
+            let mut create = Command::new(micromamba);
+            create.args(["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix"]);
+            shell::quiet(create.arg(&folder).arg(format!("{package}={version}")))?;
+        }
+        Ok(program)
     }
 }
