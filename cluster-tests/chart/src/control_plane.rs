@@ -1,7 +1,8 @@
 //! Installs the chart into a real control plane, whose pods run as processes of this machine.
 //!
 //! etcd, API server, controller manager and scheduler are the real ones, and so is Helm. What a kubelet does is done by
-//! [`pods::Kubelet`](crate::pods::Kubelet), to which the `agent` gives the API server's orders.
+//! [`pods::Kubelet`](crate::pods::Kubelet), to which the `agent` gives the API server's orders. With `--kubelet`, a real
+//! one runs containers (`host`), and the steps are the commands of the `guide`.
 
 use std::{
     fs,
@@ -12,13 +13,19 @@ use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 use xtask::{paths, python};
 
-use self::{programs::Programs, stage::Stage};
+use self::{
+    host::{Host, groups},
+    programs::Programs,
+    stage::Stage,
+};
 use crate::pods::{Image, machine};
 
 mod access;
 mod agent;
 mod api;
 mod clock;
+mod guide;
+mod host;
 mod nodes;
 mod objects;
 mod plane;
@@ -44,6 +51,15 @@ pub struct Args {
     /// Installs the chart and then stays, for a look at it, until it is interrupted
     #[arg(long)]
     stay: bool,
+    /// Follows the guide on a real kubelet and containerd instead, starting from an earlier release
+    #[arg(long, requires_all = ["old_binary", "old_commit"], conflicts_with = "stay")]
+    kubelet: bool,
+    /// The broker of that release
+    #[arg(long, value_name = "FILE", requires = "kubelet")]
+    old_binary: Option<PathBuf>,
+    /// The commit that has its chart
+    #[arg(long, value_name = "COMMIT", requires = "kubelet")]
+    old_commit: Option<String>,
     /// Does the steps on this machine, as this file says
     #[arg(long, hide = true, value_name = "FILE")]
     stage: Option<PathBuf>,
@@ -57,6 +73,17 @@ struct Setup {
     /// The interpreter that has the clients' packages.
     python: PathBuf,
     stay: bool,
+    /// Without them, the kubelet is imitated.
+    containers: Option<Containers>,
+}
+
+/// What a run on a real kubelet needs. The images are archives.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Containers {
+    host: Host,
+    image: PathBuf,
+    old_image: PathBuf,
+    old_commit: String,
 }
 
 /// Runs all of it.
@@ -76,14 +103,17 @@ pub fn run(args: &Args) -> Result<()> {
     if folder.exists() {
         fs::remove_dir_all(&folder).context("cannot remove what an earlier run left")?;
     }
+    let image = image(args, &folder.join("image"))?;
     let setup = Setup {
-        image: image(args, &folder.join("image"))?,
+        containers: containers(args, &image, &folder)?,
+        image,
         python: python::environment(&paths::root()?.join("target/venv"), &[PIKA])?,
         stay: args.stay,
         folder: folder.clone(),
     };
     let file = folder.join("setup.json");
     fs::write(&file, serde_json::to_vec(&setup)?)?;
+    let _groups = args.kubelet.then(groups::Groups::create).transpose()?;
     let status = machine::run(&["control-plane".into(), "--stage".into(), file.into()])?;
     ensure!(status.success(), "the control plane's and the pods' logs are in {}", folder.display());
     Ok(fs::remove_dir_all(&folder)?)
@@ -97,12 +127,30 @@ fn image(args: &Args, folder: &Path) -> Result<Image> {
     }
 }
 
+fn containers(args: &Args, image: &Image, folder: &Path) -> Result<Option<Containers>> {
+    let (Some(old_binary), Some(old_commit)) = (&args.old_binary, &args.old_commit) else { return Ok(None) };
+    let host = Host::prepare(folder)?;
+    println!("{}", host.versions()?);
+    Ok(Some(Containers {
+        host,
+        image: args.image.clone().map_or_else(|| image.pack("localhost/new:1"), Ok)?,
+        old_image: Image::of_program(old_binary, &folder.join("old-image"))?.pack("localhost/old:1")?,
+        old_commit: old_commit.clone(),
+    }))
+}
+
 /// Does the steps on a machine of its own, where this program runs already.
 fn perform(setup: &Path) -> Result<()> {
     ensure!(machine::enter()?.is_none(), "the steps need a machine of their own");
     let text = fs::read(setup).with_context(|| format!("cannot read {}", setup.display()))?;
     let setup: Setup = serde_json::from_slice(&text)?;
-    let stay = setup.stay;
+    if setup.containers.is_some() {
+        groups::enter()?;
+    }
     let stage = Stage::start(setup)?;
-    if stay { tour::stay(&stage) } else { tour::run(&stage) }
+    match &stage.setup.containers {
+        Some(containers) => guide::steps::run(&stage, containers),
+        None if stage.setup.stay => tour::stay(&stage),
+        None => tour::run(&stage),
+    }
 }

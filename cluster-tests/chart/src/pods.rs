@@ -34,9 +34,10 @@ use anyhow::{Context, Result};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 
+pub(crate) use self::broker::Broker;
 pub use self::{
     image::Image,
-    network::{HOST, Network, SERVICES},
+    network::{BRIDGE, HOST, Network, SERVICES},
     pod::{Kubelet, Pod},
     services::Services,
 };

@@ -1,10 +1,14 @@
 //! `cargo xtask chart`: tests the Helm chart. The tests are in `cluster-tests/chart`.
 
-use std::{path::Path, process::Command};
+use std::{env, path::Path, process::Command};
 
 use anyhow::Result;
 
-use crate::{cargo, paths, shell};
+use crate::{
+    cargo, image, paths,
+    released::{self, Build},
+    shell,
+};
 
 /// The name of the tests' binary.
 const TESTS: &str = "chart";
@@ -15,6 +19,9 @@ pub struct ChartArgs {
     /// Installs the chart into a real control plane instead
     #[arg(long)]
     control_plane: bool,
+    /// Follows the guide on a real kubelet and containerd instead, with the image
+    #[arg(long, conflicts_with = "control_plane")]
+    kubelet: bool,
 }
 
 /// Builds the broker and the tests; renders the chart with many values, then runs its pods.
@@ -23,6 +30,10 @@ pub struct ChartArgs {
 /// When a test fails, or Helm cannot be had.
 pub fn run(args: &ChartArgs) -> Result<()> {
     let root = paths::root()?;
+    if args.kubelet {
+        cargo::build(&root, &[TESTS])?;
+        return on_kubelet(&root, &image::static_binary(&root, env::consts::ARCH, false)?);
+    }
     cargo::build(&root, &[cargo::BROKER, TESTS])?;
     if args.control_plane {
         return shell::run(&mut tests(&root, &["control-plane"])?);
@@ -39,6 +50,16 @@ pub fn run(args: &ChartArgs) -> Result<()> {
 pub fn bounded(root: &Path) -> Result<()> {
     with_helm(root, &["render"])?;
     with_helm(root, &["pods", "--quick"])
+}
+
+/// Makes the image of a static broker, and upgrades the last release to it on a real kubelet.
+pub(crate) fn on_kubelet(root: &Path, broker: &Path) -> Result<()> {
+    let Some(old) = released::broker(root, released::LAST, Build::Optimised)? else { return Ok(()) };
+    let (folder, arch) = (paths::target()?.join("chart-image"), env::consts::ARCH);
+    shell::quiet(image::packaging(root, "image", broker, &folder)?.args(["--arch", arch]))?;
+    let image = folder.join(format!("quorate-{}-{arch}.tar", env!("CARGO_PKG_VERSION")));
+    let mut command = tests(root, &["control-plane", "--kubelet", "--old-commit", released::LAST])?;
+    shell::run(command.arg("--old-binary").arg(old).arg("--image").arg(image))
 }
 
 /// Runs the tests' binary with these arguments, or reports a skip if Helm cannot be installed.

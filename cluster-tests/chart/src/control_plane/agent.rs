@@ -27,16 +27,23 @@ use crate::pods::{Kubelet, Pod, Services};
 /// The pause between two looks at the API server.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Runs the pods of these nodes, as their kubelets would.
+/// Provides volumes and services, and pods unless a real kubelet does.
 #[derive(Debug)]
 pub(super) struct Agent {
     pub(super) api: Api,
-    pub(super) nodes: Nodes,
     pub(super) volumes: Volumes,
     pub(super) services: Services,
-    pub(super) kubelet: Arc<Kubelet>,
     /// The file that lists the addresses of nodes that take clients.
     pub(super) endpoints: PathBuf,
+    pub(super) imitation: Option<Imitation>,
+}
+
+/// Runs the pods of these nodes, as their kubelets would.
+#[derive(Debug)]
+pub(super) struct Imitation {
+    pub(super) api: Api,
+    pub(super) nodes: Nodes,
+    pub(super) kubelet: Arc<Kubelet>,
     /// The pods that were started, by their ids.
     pub(super) runs: BTreeMap<String, Run>,
 }
@@ -78,9 +85,26 @@ impl Agent {
 
     /// Does once whatever is to be done now.
     fn look(&mut self) -> Result<()> {
-        self.nodes.renew()?;
         self.volumes.provision()?;
         let pods = self.api.list("/api/v1/pods?resourceVersion=0")?;
+        if let Some(imitation) = &mut self.imitation {
+            imitation.look(&pods)?;
+        }
+        let services = self.api.list("/api/v1/services?resourceVersion=0")?;
+        self.services.publish(&services, &pods)?;
+        let ready = pods.iter().filter(|pod| is_node(pod) && is_ready(pod));
+        let addresses =
+            ready.filter_map(|pod| Some(format!("{}\n", pod["status"]["podIP"].as_str()?))).collect::<String>();
+        // Clients read it at any time, so it is never there in part.
+        let next = self.endpoints.with_extension("next");
+        fs::write(&next, addresses)?;
+        Ok(fs::rename(next, &self.endpoints)?)
+    }
+}
+
+impl Imitation {
+    fn look(&mut self, pods: &[Value]) -> Result<()> {
+        self.nodes.renew()?;
         for pod in pods.iter().filter(|pod| pod["spec"]["nodeName"].is_string()) {
             self.follow(pod)?;
         }
@@ -93,15 +117,7 @@ impl Agent {
             }
             is_known || !run.pod.is_gone()
         });
-        let services = self.api.list("/api/v1/services?resourceVersion=0")?;
-        self.services.publish(&services, &pods)?;
-        let ready = pods.iter().filter(|pod| is_node(pod) && is_ready(pod));
-        let addresses =
-            ready.filter_map(|pod| Some(format!("{}\n", pod["status"]["podIP"].as_str()?))).collect::<String>();
-        // Clients read it at any time, so it is never there in part.
-        let next = self.endpoints.with_extension("next");
-        fs::write(&next, addresses)?;
-        Ok(fs::rename(next, &self.endpoints)?)
+        Ok(())
     }
 
     /// Brings one pod to where the API server wants it, and tells it how the pod is.

@@ -54,7 +54,7 @@ impl Objects for Stored {
         let claim = claim.with_context(|| format!("there is no claim {name}"))?;
         let volume = claim["spec"]["volumeName"].as_str().with_context(|| format!("{name} has no volume yet"))?;
         let volume = self.api.get(&format!("/api/v1/persistentvolumes/{volume}"))?.context("the volume is gone")?;
-        Ok(volume["spec"]["hostPath"]["path"].as_str().context("the volume is no folder")?.into())
+        Ok(volume["spec"]["local"]["path"].as_str().context("the volume is no folder")?.into())
     }
 
     fn token(&self, namespace: &str, account: &str, audience: Option<&str>) -> Result<String> {

@@ -4,7 +4,7 @@ use std::{
     fs::File,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
-    process::{Child, Stdio},
+    process::{Child, Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
@@ -68,6 +68,7 @@ impl Plane {
     fn start_server(&mut self) -> Result<()> {
         let (address, port) = (self.server.ip().to_string(), self.server.port().to_string());
         let [certificate, key] = ["crt", "key"].map(|kind| self.file(&access::file(SERVER, kind)));
+        let [client_certificate, client_key] = ["crt", "key"].map(|kind| self.file(&access::file(ADMIN, kind)));
         let authority = self.file(AUTHORITY);
         let flags = [
             ("etcd-servers", STORE),
@@ -82,6 +83,9 @@ impl Plane {
             ("service-account-key-file", &certificate),
             ("service-account-signing-key-file", &key),
             ("service-cluster-ip-range", SERVICES),
+            ("kubelet-preferred-address-types", "InternalIP"),
+            ("kubelet-client-certificate", &client_certificate),
+            ("kubelet-client-key", &client_key),
         ];
         self.run("kube-apiserver", &flags)?;
         let deadline = Instant::now() + START;
@@ -97,7 +101,7 @@ impl Plane {
     fn start_controllers(&mut self) -> Result<()> {
         let config = self.file(&access::file(CONTROLLERS, "conf"));
         let key = self.file(&access::file(SERVER, "key"));
-        let authority = self.file(AUTHORITY);
+        let (authority, plugins) = (self.file(AUTHORITY), self.file("volume-plugins"));
         let flags = [
             ("kubeconfig", &*config),
             ("bind-address", "127.0.0.1"),
@@ -106,6 +110,8 @@ impl Plane {
             ("use-service-account-credentials", "true"),
             ("service-account-private-key-file", &key),
             ("root-ca-file", &authority),
+            // It would make this folder in /usr/libexec.
+            ("flex-volume-plugin-dir", &plugins),
         ];
         self.run("kube-controller-manager", &flags)
     }
@@ -119,11 +125,17 @@ impl Plane {
         self.folder.join(name).display().to_string()
     }
 
-    /// Starts a program with these flags; its output goes to a file of its name.
     fn run(&mut self, program: &str, flags: &[(&str, &str)]) -> Result<()> {
-        let log = File::create(self.folder.join("logs").join(program).with_extension("log"))?;
         let mut command = self.programs.command(program);
-        command.args(flags.iter().map(|(name, value)| format!("--{name}={value}")));
+        self.spawn(program, command.args(flags.iter().map(|(name, value)| format!("--{name}={value}"))))
+    }
+
+    /// Starts a program that ends with the control plane; its output goes to a file of its name.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub(super) fn spawn(&mut self, program: &str, command: &mut Command) -> Result<()> {
+        let log = File::create(self.folder.join("logs").join(program).with_extension("log"))?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         self.processes.push(command.spawn().with_context(|| format!("cannot start {program}"))?);
         Ok(())

@@ -2,6 +2,7 @@
 
 use std::{
     env,
+    ffi::OsString,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -21,9 +22,9 @@ struct Set {
 
 const KUBERNETES: Set = Set {
     prefix: "conda-k8s",
-    programs: &["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm"],
+    programs: &["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kubectl", "helm"],
     packages: &["kubernetes-server=1.34", "kubernetes-client=1.34", "kubernetes-helm=4"],
-    advice: "kube-apiserver, kube-controller-manager, kube-scheduler, kubectl and helm into one folder of the PATH",
+    advice: "kube-apiserver, kube-controller-manager, kube-scheduler, kubelet, kubectl and helm into one folder of the PATH",
 };
 const ETCD: Set =
     Set { prefix: "conda-etcd", programs: &["etcd"], packages: &["etcd"], advice: "etcd 3.4 or later onto the PATH" };
@@ -48,6 +49,15 @@ impl Programs {
     pub(super) fn command(&self, program: &str) -> Command {
         let folder = if program == "etcd" { &self.etcd } else { &self.kubernetes };
         Command::new(folder.join(program))
+    }
+
+    /// The `PATH` with which a shell finds kubectl and Helm.
+    ///
+    /// # Errors
+    /// When their folder's name has a colon.
+    pub(super) fn path(&self) -> Result<OsString> {
+        let path = env::var_os("PATH").unwrap_or_default();
+        Ok(env::join_paths([self.kubernetes.clone()].into_iter().chain(env::split_paths(&path)))?)
     }
 
     /// The versions, for the head of a report.

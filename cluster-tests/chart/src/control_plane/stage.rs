@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
     sync::Arc,
     thread,
@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use xtask::paths;
 
 use super::{
-    Setup,
-    agent::{Agent, Working},
+    Containers, Setup,
+    agent::{Agent, Imitation, Working},
     nodes::Nodes,
     objects::Stored,
     plane::Plane,
@@ -56,16 +56,25 @@ impl Stage {
         let logs = folder.join("logs");
         fs::create_dir_all(&logs)?;
         let network = Network::create()?;
-        let plane = Plane::start(&programs, folder, HOST.into())?;
+        let mut plane = Plane::start(&programs, folder, HOST.into())?;
         let api = plane.api.clone();
-        let objects = Arc::new(Stored::new(&api, setup.image.clone()));
+        let imitation = if let Some(containers) = &setup.containers {
+            containers.host.start(&mut plane, &programs, folder)?;
+            None
+        } else {
+            let objects = Arc::new(Stored::new(&api, setup.image.clone()));
+            Some(Imitation {
+                nodes: Nodes::register(&api, HOST.into())?,
+                kubelet: Kubelet::new(network, objects, &folder.join("pods")),
+                runs: BTreeMap::new(),
+                api: api.clone(),
+            })
+        };
         let agent = Agent {
-            nodes: Nodes::register(&api, HOST.into())?,
             volumes: Volumes::new(&api, &folder.join("volumes"))?,
             services: Services::start(plane.server)?,
-            kubelet: Kubelet::new(network, objects, &folder.join("pods")),
             endpoints: folder.join("endpoints"),
-            runs: BTreeMap::new(),
+            imitation,
             api: api.clone(),
         };
         let agent = agent.work(logs.join("agent.log"));
@@ -95,7 +104,7 @@ impl Stage {
                 other => command.arg(other),
             };
         }
-        self.tool(command, "")
+        self.tool(command.args(["--namespace", NAMESPACE]), "")
     }
 
     /// Runs kubectl in the release's namespace with this input. Returns what it wrote.
@@ -103,15 +112,32 @@ impl Stage {
     /// # Errors
     /// As [`Stage::helm`].
     pub(super) fn kubectl(&self, arguments: &[&str], input: &str) -> Result<String> {
-        let mut command = self.programs.command("kubectl");
-        command.args(arguments);
-        self.tool(command, input)
+        self.tool(self.programs.command("kubectl").args(arguments).args(["--namespace", NAMESPACE]), input)
     }
 
-    fn tool(&self, mut command: Command, input: &str) -> Result<String> {
+    /// Runs a script in a folder, with kubectl and Helm, until a command fails. Returns what it wrote.
+    ///
+    /// # Errors
+    /// As [`Stage::helm`].
+    pub(super) fn shell(&self, folder: &Path, script: &str) -> Result<String> {
+        let mut bash = Command::new("bash");
+        bash.args(["-euo", "pipefail", "-c", script]).current_dir(folder);
+        self.tool(bash.env("PATH", self.programs.path()?), "")
+    }
+
+    /// What a run on a real kubelet has.
+    ///
+    /// # Errors
+    /// When the kubelet is imitated.
+    pub(super) fn containers(&self) -> Result<&Containers> {
+        self.setup.containers.as_ref().context("the kubelet is imitated")
+    }
+
+    fn tool(&self, command: &mut Command, input: &str) -> Result<String> {
         let file = self.setup.folder.join("input");
         fs::write(&file, input)?;
-        command.args(["--namespace", NAMESPACE]).env("KUBECONFIG", self.plane.config()).stdin(fs::File::open(&file)?);
+        command.env("KUBECONFIG", self.plane.config()).env("KUBECACHEDIR", self.setup.folder.join("cache"));
+        command.stdin(fs::File::open(&file)?);
         let output = command.output().context("cannot start a tool")?;
         let errors = String::from_utf8_lossy(&output.stderr).into_owned();
         let text = String::from_utf8(output.stdout)?;

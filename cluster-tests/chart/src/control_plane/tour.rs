@@ -19,7 +19,7 @@ use crate::pods::{
 };
 
 /// How long the nodes may take to be ready, all of them or one after the other.
-const READY: Duration = Duration::from_secs(240);
+pub(super) const READY: Duration = Duration::from_secs(240);
 /// How long Helm may take for the same.
 const TIMEOUT: &str = "5m";
 /// How long more or fewer nodes may take. A hook that waits in vain takes 240 seconds.
@@ -37,8 +37,8 @@ const UNDER_LOAD: [Step; 6] = [
     ("helm upgrade, another setting: the nodes restart one by one", |stage| {
         restart(stage, || upgrade(stage, "config.log.json=true"))
     }),
-    ("helm upgrade, 3 -> 5 nodes: none restarts", |stage| scale(stage, 5)),
-    ("helm upgrade, 5 -> 3 nodes: none restarts", |stage| scale(stage, 3)),
+    ("helm upgrade, 3 -> 5 nodes: none restarts", |stage| scale(stage, 5, || upgrade(stage, "replicas=5"))),
+    ("helm upgrade, 5 -> 3 nodes: none restarts", |stage| scale(stage, 3, || upgrade(stage, "replicas=3"))),
     ("helm rollback: the nodes restart one by one", |stage| {
         restart(stage, || stage.helm(&["rollback", "RELEASE", "1", "--wait", "--timeout", TIMEOUT]).map(drop))
     }),
@@ -100,15 +100,21 @@ fn find_record(stage: &Stage) -> Result<()> {
 }
 
 /// Starts stock clients, which log in as the chart's first user.
-fn load(stage: &Stage) -> Result<Load> {
-    let secret = data(&stage.object("secrets", "admin")?)?;
-    let text = |key: &str| String::from_utf8(secret.get(key).cloned().unwrap_or_default());
+pub(super) fn load(stage: &Stage) -> Result<Load> {
+    let (user, password) = login(stage)?;
     let service = stage.object("services", "")?;
     let address = service["spec"]["clusterIP"].as_str().context("the service has no address")?;
-    Load::start(&stage.setup.python, &stage.endpoints(), address, (&text("username")?, &text("password")?))
+    Load::start(&stage.setup.python, &stage.endpoints(), address, (&user, &password))
 }
 
-fn judge(outcome: &Outcome) -> Result<()> {
+/// The name and the password of the chart's first user.
+pub(super) fn login(stage: &Stage) -> Result<(String, String)> {
+    let secret = data(&stage.object("secrets", "admin")?)?;
+    let text = |key: &str| String::from_utf8(secret.get(key).cloned().unwrap_or_default());
+    Ok((text("username")?, text("password")?))
+}
+
+pub(super) fn judge(outcome: &Outcome) -> Result<()> {
     println!("{:9}  {} messages confirmed; longest time without a confirm:", "", outcome.confirmed);
     for section in outcome.sections.iter().skip(1) {
         println!("{:9}  {:.2} s  {}", "", section.gap_s, section.name);
@@ -132,16 +138,17 @@ fn upgrade(stage: &Stage, value: &str) -> Result<()> {
 }
 
 /// Makes a change that restarts all nodes.
-fn restart(stage: &Stage, change: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(super) fn restart(stage: &Stage, change: impl FnOnce() -> Result<()>) -> Result<()> {
     let rollout = Rollout::begin(stage)?;
     rollout.during(change)?;
     rollout.expect_restarted()
 }
 
-fn scale(stage: &Stage, nodes: usize) -> Result<()> {
+/// Makes a change after which there are that many nodes, and none has restarted.
+pub(super) fn scale(stage: &Stage, nodes: usize, change: impl FnOnce() -> Result<()>) -> Result<()> {
     let begin = Instant::now();
     let rollout = Rollout::begin(stage)?;
-    rollout.during(|| upgrade(stage, &format!("replicas={nodes}")))?;
+    rollout.during(change)?;
     stage.wait(READY, |stage| {
         let there = stage.nodes()?.len();
         ensure!(there == nodes, "{there} nodes");
@@ -208,7 +215,7 @@ fn uninstall(stage: &Stage) -> Result<()> {
 }
 
 /// Does one step, says how long it took, and what went wrong.
-fn step(name: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(super) fn step(name: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
     let begin = Instant::now();
     let result = act();
     println!("{:7.1} s  {name}{}", begin.elapsed().as_secs_f64(), if result.is_ok() { "" } else { ": FAILED" });

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::api::Api;
 
 /// The name of the provisioner, and of the class of storage, which is the default one.
-const NAME: &str = "folders";
+pub(super) const NAME: &str = "folders";
 
 /// Makes volumes for claims.
 #[derive(Debug)]
@@ -32,6 +32,7 @@ impl Volumes {
             "metadata": {"name": NAME, "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
             "provisioner": format!("test/{NAME}"),
             "volumeBindingMode": "WaitForFirstConsumer",
+            "allowVolumeExpansion": true,
         });
         api.create("/apis/storage.k8s.io/v1/storageclasses", &class)?;
         Ok(Volumes { api: api.clone(), folder: folder.to_owned() })
@@ -56,6 +57,7 @@ impl Volumes {
         let uid = meta["uid"].as_str().context("a claim without an id")?;
         let folder = self.folder.join(uid);
         fs::create_dir_all(&folder)?;
+        let anywhere = json!({"key": "kubernetes.io/os", "operator": "Exists"});
         let volume = json!({
             "apiVersion": "v1",
             "kind": "PersistentVolume",
@@ -65,7 +67,9 @@ impl Volumes {
                 "accessModes": claim["spec"]["accessModes"],
                 "storageClassName": claim["spec"]["storageClassName"],
                 "persistentVolumeReclaimPolicy": "Retain",
-                "hostPath": {"path": folder},
+                // A kubelet applies `fsGroup` to a local volume, but not to a `hostPath`.
+                "local": {"path": folder},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [anywhere]}]}},
                 "claimRef": {
                     "apiVersion": "v1",
                     "kind": "PersistentVolumeClaim",

@@ -85,6 +85,32 @@ impl Image {
         Ok(Image { root, config })
     }
 
+    /// Makes the image that holds a pod's namespaces, of a static catatonit, in a folder that does not exist yet.
+    pub(crate) fn pause(catatonit: &Path, folder: &Path) -> Result<Self> {
+        let root = folder.join("root");
+        fs::create_dir_all(&root)?;
+        fs::copy(catatonit, root.join("pause"))?;
+        Ok(Image { root, config: json!({"User": "65535:65535", "Entrypoint": ["/pause", "-P"]}) })
+    }
+
+    /// Writes the image into an archive beside its files, as `docker save` does. Returns the archive.
+    pub(crate) fn pack(&self, name: &str) -> Result<PathBuf> {
+        let file = |name: &str| self.root.with_file_name(name);
+        let tar = |archive: &str, folder: &Path, files: &[&str]| {
+            shell::quiet(Command::new("tar").arg("-cf").arg(file(archive)).arg("-C").arg(folder).args(files))
+        };
+        tar("layer.tar", &self.root, &["."])?;
+        let sum = shell::capture(Command::new("sha256sum").arg(file("layer.tar")))?;
+        let layers = json!({"type": "layers", "diff_ids": [format!("sha256:{}", sum.get(..64).unwrap_or_default())]});
+        let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+        let config = json!({"os": "linux", "architecture": architecture, "config": self.config, "rootfs": layers});
+        fs::write(file("config.json"), config.to_string())?;
+        let manifest = json!([{"Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"]}]);
+        fs::write(file("manifest.json"), manifest.to_string())?;
+        tar("image.tar", &file("."), &["manifest.json", "config.json", "layer.tar"])?;
+        Ok(file("image.tar"))
+    }
+
     /// The same image for a version that listens on addresses only, not on `*`.
     pub(super) fn with_addresses(mut self) -> Self {
         for line in self.config["Env"].as_array_mut().into_iter().flatten() {

@@ -13,7 +13,8 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use xtask::shell;
 
-const BRIDGE: &str = "qpods0";
+/// The link that all pods are attached to.
+pub const BRIDGE: &str = "qpods0";
 /// The address of the machine itself: of its name server, of the API server, of probes and of clients.
 pub const HOST: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 1);
 /// The addresses of services: these are on no link, and rules send their packets to pods.
