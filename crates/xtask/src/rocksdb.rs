@@ -53,7 +53,7 @@ impl Library {
         }
         let version = version(root)?;
         let prebuilt = folder(&prebuilt_name(&version))?;
-        if prebuilt.join(prebuilt::LIBRARY).is_file() {
+        if prebuilt::is_installed(&prebuilt) {
             return Ok(Some(Library::Prebuilt(prebuilt)));
         }
         let compiled = folder(&name(&version, env::consts::ARCH))?;
@@ -98,14 +98,14 @@ fn install_prebuilt(root: &Path) -> Result<bool> {
     let name = prebuilt_name(&version(root)?);
     let folder = folder(&name)?;
     let (work, _turn) = work_folder(&name)?;
-    if !folder.join(prebuilt::LIBRARY).is_file() {
+    if !prebuilt::is_installed(&folder) {
         println!("installing RocksDB from conda-forge with {}, once on this machine", tool.display());
         if let Err(why) = prebuilt::build(root, &tool, &folder, &work) {
             println!("conda-forge's RocksDB cannot be used here, so it is compiled from source: {why:#}");
         }
     }
     fs::remove_dir_all(&work).with_context(|| format!("cannot remove {}", work.display()))?;
-    Ok(folder.join(prebuilt::LIBRARY).is_file())
+    Ok(prebuilt::is_installed(&folder))
 }
 
 /// Installs what the build needs, and compiles the library from source for a processor, named as in `uname -m`, if it is

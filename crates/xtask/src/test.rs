@@ -87,6 +87,9 @@ pub fn run_with(args: &TestArgs) -> Result<()> {
     if args.list {
         let names: String = stages.iter().flatten().flatten().map(|step| format!("{}\n", step.name)).collect();
         print!("{names}");
+        for done in &earlier {
+            eprintln!("left out, since it has passed for the same files: {}", done.name);
+        }
         return Ok(());
     }
     let mut arguments = Vec::from_iter(args.full.then(|| "--full".to_owned()));

@@ -19,11 +19,14 @@ use super::pieces;
 use crate::shell;
 
 /// The file name of the stub.
-pub(super) const LIBRARY: &str = "librocksdb.so";
+const LIBRARY: &str = "librocksdb.so";
 /// The file name of the library with the checksum.
 const LOADER: &str = "librocksdb-crc32c.so";
 /// The programs that can install conda packages, in order of preference.
 const TOOLS: [&str; 3] = ["micromamba", "mamba", "conda"];
+
+/// After this time, a download that hangs gives way to the build from source.
+const DOWNLOAD_LIMIT: &str = "10m";
 
 /// A package of conda-forge for linux-64.
 struct Package {
@@ -98,6 +101,11 @@ pub(super) fn tool(version: &str) -> Option<PathBuf> {
     TOOLS.into_iter().find_map(shell::which)
 }
 
+/// Returns whether `folder` has the libraries that a program is linked with, and those that it loads.
+pub(super) fn is_installed(folder: &Path) -> bool {
+    [LIBRARY, LOADER, "conda/lib/librocksdb.so"].iter().all(|file| folder.join(file).is_file())
+}
+
 /// Installs the packages below `folder`, and makes [`LIBRARY`] in it. `work` is for intermediate files.
 ///
 /// # Errors
@@ -115,7 +123,8 @@ fn install(tool: &Path, prefix: &Path) -> Result<()> {
     if prefix.exists() {
         fs::remove_dir_all(prefix).with_context(|| format!("cannot remove {}", prefix.display()))?;
     }
-    let mut create = Command::new(tool);
+    let mut create = Command::new("timeout");
+    create.arg(DOWNLOAD_LIMIT).arg(tool);
     create.args(["create", "--yes", "--no-deps", "--override-channels", "--channel", "conda-forge", "--prefix"]);
     create.arg(prefix);
     create.args(PACKAGES.iter().map(|package| format!("{}={}={}", package.name, package.version, package.build)));

@@ -7,6 +7,7 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
     io::ErrorKind,
     path::{Path, PathBuf},
+    process::Command,
     time::Duration,
 };
 
@@ -14,16 +15,22 @@ use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
 use super::{plan::Step, runner::Outcome, tally::Tally};
-use crate::{git, paths};
+use crate::{git, paths, shell};
 
 /// The prefixes of the variables that choose or shrink a step's tests. A pass with one of them is not a whole one.
 const NARROWING: [&str; 5] = ["AMQP10_", "CONFORMANCE_", "FAULTS_", "PROPTEST_CASES", "PYTEST_ADDOPTS"];
+
+/// The machine's tools that the steps with inputs use, and how to ask each for its version.
+const TOOLS: [[&str; 2]; 4] =
+    [["rustc", "--version"], ["python3", "--version"], ["node", "--version"], ["go", "version"]];
 
 /// The steps that have passed for the checkout's tree, in any clone on this machine.
 #[derive(Debug)]
 pub(super) struct Passed {
     root: PathBuf,
     tree: String,
+    /// What [`TOOLS`] say about their versions. A newer one may find what an older one let pass.
+    tools: Vec<Option<String>>,
     /// Has a folder for each tree and each set of inputs, with a file for each step.
     records: PathBuf,
     /// Whether steps without inputs are recorded.
@@ -57,7 +64,9 @@ impl Passed {
     fn open_in(root: &Path, records: &Path, is_full: bool) -> Result<Self> {
         let change_times = git::change_times(root)?;
         let tree = git::working_tree(root)?;
-        Ok(Passed { root: root.to_owned(), tree, records: records.to_owned(), is_full, change_times })
+        let version = |[tool, flag]: [&str; 2]| shell::capture(Command::new(tool).arg(flag)).ok();
+        let tools = TOOLS.map(version).to_vec();
+        Ok(Passed { root: root.to_owned(), tree, tools, records: records.to_owned(), is_full, change_times })
     }
 
     /// Returns the outcome with which a step has passed earlier.
@@ -98,6 +107,7 @@ impl Passed {
         let key = if !step.inputs.is_empty() {
             let mut hasher = DefaultHasher::new();
             git::entries(&self.root, &self.tree, &step.inputs)?.hash(&mut hasher);
+            self.tools.hash(&mut hasher);
             format!("inputs-{:016x}", hasher.finish())
         } else if self.is_full {
             self.tree.clone()
