@@ -115,8 +115,9 @@ fn wait_for_dead_letter(sources: &Path, copied: &Path) -> Result<()> {
 
 /// Runs the tests whose names fit, and turns what Go says of each into the lines that the runner expects. The program's status
 /// says nothing: some tests leave their connection open with every broker that is not called RabbitMQ, which counts as a leak.
+/// Watermill logs each message, which comes to 200 MB.
 pub(crate) const GO_LINES: &str = r#"
-output=$(./suite -test.v -test.run "$1" 2>&1)
+output=$(./suite -test.v -test.run "$1" 2>&1 | grep -v '^\[watermill\].*level=\(TRACE\|DEBUG\|INFO\)')
 echo "$output" | sed -n -e 's/^--- PASS: \([^ ]*\).*/ok - \1/p' -e 's/^--- FAIL: \([^ ]*\).*/not ok - \1/p' -e 's/^--- SKIP: \([^ ]*\).*/skipped - \1/p'
 if ! echo "$output" | grep -q '^PASS$'; then
     echo "$output" >&2

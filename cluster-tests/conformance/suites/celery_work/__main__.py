@@ -84,6 +84,18 @@ def priorities():
     expect([word for word in order if word != "first"], ["high", "middle", "low"], "order")
 
 
+def reserves_one():
+    # The worker raises its prefetch for tasks that are due later, and lowers it again when they have run.
+    holding = tasks.hold.delay(2)
+    results = [tasks.add.delay(n, n) for n in range(30)]
+    time.sleep(1)
+    with tasks.app.connection_for_write() as connection:
+        ready = connection.channel().queue_declare(os.environ["CELERY_NAME"], passive=True).message_count
+    for result in [holding, *results]:
+        result.get(DEADLINE_S)
+    expect(ready, 30, "tasks that are left to other workers")
+
+
 def expired():
     holding = tasks.hold.delay(0.6)
     late = tasks.add.apply_async((1, 1), expires=0.1)
@@ -111,6 +123,7 @@ COMMON = [
     ("a task with countdown runs when it is due", countdown),
     ("a task with an ETA runs when it is due", eta),
     ("tasks that are to run later do not keep a worker from others", later_tasks_leave_room),
+    ("a worker with room for one task reserves no other", reserves_one),
     ("tasks of higher priority run first", priorities),
     ("a task that has expired does not run", expired),
     ("a worker answers a ping", control),
