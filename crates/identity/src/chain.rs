@@ -17,7 +17,7 @@ use crate::{
     keystone::Keystone,
     ldap::{Ldap, Shared},
     login::{Backend, Verify},
-    oauth2::OAuth2,
+    oauth2::{OAuth2, UiClients},
     rights::Rights,
     service::Service,
     settings::{Settings, Times},
@@ -41,6 +41,7 @@ pub struct Chain {
     issuers: Vec<String>,
     /// The OAuth 2.0 back ends, for single sign-on.
     token_backends: Vec<TokenBackend>,
+    ui_clients: UiClients,
 }
 
 impl Chain {
@@ -62,7 +63,8 @@ impl Chain {
             let (service, rights) = (service(&own.name), chain.rights(own.authorize_by.as_deref())?);
             chain.issuers.extend(own.issuers().map(|issuer| format!("'{}'", redacted(issuer))));
             chain.token_backends.push(own.for_sign_in(&client, times));
-            chain.add(OAuth2::new(own, &client, times).map_err(of(&service))?, service, rights, times)?;
+            let verifier = OAuth2::new(own, &client, times, chain.ui_clients.clone()).map_err(of(&service))?;
+            chain.add(verifier, service, rights, times)?;
         }
         for own in settings.keystone {
             let (service, rights) = (service(&own.name), chain.rights(own.authorize_by.as_deref())?);
@@ -98,7 +100,9 @@ impl Chain {
                 named.ok_or_else(|| format!("{missing} named '{name}'"))?
             }
         };
-        Provider::new(settings, backend).map_err(|why| format!("sign-in for back end '{}': {why}", backend.name))
+        self.ui_clients.add(&settings.oauth_client_id);
+        Provider::new(settings, backend, &self.token_backends, &self.ui_clients)
+            .map_err(|why| format!("sign-in for back end '{}': {why}", backend.name))
     }
 
     /// Returns whether there is no back end.

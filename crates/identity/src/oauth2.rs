@@ -1,5 +1,6 @@
 //! Logins with a JSON Web Token as the password, as with RabbitMQ's OAuth 2.0 plugin. The user's name comes from the token.
 
+mod id_tokens;
 mod jwt;
 mod keys;
 pub(crate) mod scopes;
@@ -12,6 +13,7 @@ use origin::Authority;
 use serde::Deserialize;
 use serde_json::Value;
 
+pub(crate) use self::id_tokens::UiClients;
 use self::{
     jwt::{Algorithm, Jwt},
     keys::Keys,
@@ -47,6 +49,8 @@ pub(crate) struct Settings {
     algorithms: Option<Vec<Algorithm>>,
     #[serde(default, deserialize_with = "values::switch")]
     verify_aud: Option<bool>,
+    #[serde(default, deserialize_with = "values::switch")]
+    accept_id_tokens: Option<bool>,
     scope_prefix: Option<String>,
     #[serde(default)]
     additional_scopes_key: String,
@@ -73,6 +77,7 @@ pub(crate) struct OAuth2 {
     settings: Settings,
     client: Client,
     keys: Keys,
+    ui_clients: UiClients,
 }
 
 impl Settings {
@@ -84,7 +89,15 @@ impl Settings {
     /// Returns what single sign-on needs of this back end.
     pub(crate) fn for_sign_in(&self, client: &Client, times: Times) -> TokenBackend {
         let issuers = self.issuers().cloned().collect();
-        TokenBackend { name: self.name.clone(), issuer: self.issuer.clone(), issuers, client: client.clone(), times }
+        TokenBackend {
+            name: self.name.clone(),
+            issuer: self.issuer.clone(),
+            issuers,
+            audience: (self.verify_aud != Some(false)).then(|| self.resource_server_id.clone()),
+            accepts_id_tokens: self.accept_id_tokens == Some(true),
+            client: client.clone(),
+            times,
+        }
     }
 
     fn accepts_issuer(&self, claims: &Value) -> bool {
@@ -96,12 +109,17 @@ impl Settings {
 }
 
 impl OAuth2 {
-    pub(crate) fn new(settings: Settings, client: &Client, times: Times) -> Result<Self, String> {
+    pub(crate) fn new(
+        settings: Settings,
+        client: &Client,
+        times: Times,
+        ui_clients: UiClients,
+    ) -> Result<Self, String> {
         settings.introspection.iter().try_for_each(|introspection| client.check(&introspection.url))?;
         if settings.signing_keys.keys().chain(settings.scope_aliases.keys()).any(|name| name.trim().is_empty()) {
             return Err("a name in signing_keys or scope_aliases is empty".to_owned());
         }
-        Ok(OAuth2 { keys: Keys::new(&settings, client, times)?, settings, client: client.clone() })
+        Ok(OAuth2 { keys: Keys::new(&settings, client, times)?, settings, client: client.clone(), ui_clients })
     }
 
     /// Returns the claims of a token that the issuer has made for this broker, and the time at which it expires.
@@ -123,6 +141,11 @@ impl OAuth2 {
         let expires_s = jwt.check_times(now_s())?;
         if *verify_aud != Some(false) {
             jwt.check_audience(resource_server_id)?;
+        }
+        if self.settings.accept_id_tokens != Some(true) && self.ui_clients.have_id_token(&jwt.claims) {
+            return Err(refused(
+                "it is an ID token of the management UI's client: use the access token, or set accept_id_tokens",
+            ));
         }
         Ok((jwt.claims, expires_s))
     }
@@ -151,8 +174,7 @@ impl Verify for OAuth2 {
     fn verify(&self, credentials: &Credentials) -> Result<Identity, Error> {
         let (claims, expires_s) = self.claims(&credentials.password)?;
         self.check_active(&credentials.password)?;
-        let naming = self.settings.preferred_username_claims.iter().map(String::as_str).chain(["sub", "client_id"]);
-        let name = naming.filter_map(|claim| claims[claim].as_str()).find(|name| !name.is_empty());
+        let name = name_in(&claims, &self.settings.preferred_username_claims);
         let name = name.ok_or_else(|| refused("the token names no user: it has neither 'sub' nor 'client_id'"))?;
         let name = user_name(&format!("{}{name}", self.settings.username_prefix))?;
         let (scopes, tags) = Scopes::of(&self.settings, &claims)?;
@@ -165,7 +187,38 @@ impl Verify for OAuth2 {
     }
 }
 
+/// Returns the first claim that names the user. An unverified address names nobody (OpenID Connect Core, section 5.7),
+/// also where the provider repeats it in another claim.
+fn name_in<'a>(claims: &'a Value, preferred: &[String]) -> Option<&'a str> {
+    let is_unverified = |name: &str| {
+        [("email", "email_verified"), ("phone_number", "phone_number_verified")].into_iter().any(|(address, flag)| {
+            let is_address = claims[address].as_str().is_some_and(|address| address.eq_ignore_ascii_case(name));
+            is_address && (claims[flag] == false || claims[flag] == "false")
+        })
+    };
+    let mut naming = preferred.iter().map(String::as_str).chain(["sub", "client_id"]);
+    naming.find_map(|claim| {
+        claims[claim].as_str().filter(|name| !name.is_empty() && (claim == "sub" || !is_unverified(name)))
+    })
+}
+
 /// Returns the address of an issuer's discovery document.
 pub(crate) fn discovery_url(issuer: &str) -> String {
     format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unverified_address_names_nobody() {
+        let preferred = ["email".to_owned(), "upn".to_owned()];
+        for (verified, expected) in
+            [(Value::Null, "a@b"), (true.into(), "a@b"), (false.into(), "id"), ("false".into(), "id")]
+        {
+            let claims = serde_json::json!({"sub": "id", "email": "a@b", "upn": "A@b", "email_verified": verified});
+            assert_eq!(name_in(&claims, &preferred), Some(expected));
+        }
+    }
 }

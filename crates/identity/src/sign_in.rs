@@ -11,6 +11,7 @@ mod tests;
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use jsonwebtoken::dangerous::insecure_decode_claims;
 use serde_json::Value;
 use tokio::{sync::Semaphore, time::timeout};
 
@@ -20,6 +21,7 @@ use crate::{
     Error,
     cache::Cache,
     client::{Answer, Client, FORM, basic_login},
+    oauth2::UiClients,
     service::{Service, UserPermits},
     settings::Times,
 };
@@ -43,6 +45,9 @@ pub struct Provider {
     discovery: Arc<Discovery>,
     metadata: Arc<Cache<Arc<ProviderMetadata>>>,
     in_flight: Arc<Semaphore>,
+    ui_clients: UiClients,
+    /// The audience that each back end requires, and whether it accepts ID tokens.
+    audiences: Vec<(Option<String>, bool)>,
 }
 
 /// The reason why a request to a provider has failed.
@@ -65,12 +70,20 @@ pub(crate) struct TokenBackend {
     pub issuer: Option<String>,
     /// All accepted values of `iss`.
     pub issuers: Vec<String>,
+    /// The required value of `aud`.
+    pub audience: Option<String>,
+    pub accepts_id_tokens: bool,
     pub client: Client,
     pub times: Times,
 }
 
 impl Provider {
-    pub(crate) fn new(mut settings: SignInSettings, backend: &TokenBackend) -> Result<Self, String> {
+    pub(crate) fn new(
+        mut settings: SignInSettings,
+        backend: &TokenBackend,
+        all: &[TokenBackend],
+        ui_clients: &UiClients,
+    ) -> Result<Self, String> {
         settings.check()?;
         settings.name.clone_from(&backend.name);
         let service = Service::new(&format!("{}/sign-in", backend.name), backend.times.timeout);
@@ -80,6 +93,8 @@ impl Provider {
             client: backend.client.with_post_timeout(TOKEN_TIMEOUT),
             metadata: Cache::new(Arc::new(service), backend.times),
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
+            ui_clients: ui_clients.clone(),
+            audiences: all.iter().map(|backend| (backend.audience.clone(), backend.accepts_id_tokens)).collect(),
         })
     }
 
@@ -126,7 +141,8 @@ impl Provider {
     }
 
     /// Exchanges the authorization code or refresh token in a browser's form, and returns the provider's token response.
-    /// `origin` is the browser's header of that name.
+    /// `origin` is the browser's header of that name. The added field `id_token_logs_in` says that the ID token must stay
+    /// out of URLs.
     ///
     /// # Errors
     /// When the form has another grant, or the provider issues no tokens.
@@ -134,7 +150,30 @@ impl Provider {
         let mut fields = request::grant(form)?;
         fields.extend(request::fields(self.settings.oauth_token_endpoint_params.as_bytes()));
         let metadata = self.metadata().await?;
-        Ok(self.post(&metadata, &metadata.token_endpoint, fields, origin).await?.json()?)
+        let url = &metadata.token_endpoint;
+        let mut answer = None;
+        if let Some(scoped) = request::with_scope(&fields, self.scopes()) {
+            // Entra ID needs the scopes of a refresh. Others refuse one that they have not granted.
+            match self.post(&metadata, url, scoped, origin).await {
+                Err(Error::Refused(reason)) if reason.starts_with("invalid_scope") => {}
+                result => answer = Some(result?),
+            }
+        }
+        let answer = match answer {
+            Some(answer) => answer,
+            None => self.post(&metadata, url, fields, origin).await?,
+        };
+        let mut tokens = answer.json()?;
+        if tokens["id_token"].as_str().is_some_and(|token| self.would_log_in(token)) {
+            tokens["id_token_logs_in"] = true.into();
+        }
+        Ok(tokens)
+    }
+
+    fn would_log_in(&self, id_token: &str) -> bool {
+        let Ok(claims) = insecure_decode_claims::<Value>(id_token) else { return false };
+        let mut audiences = self.audiences.iter();
+        audiences.any(|(audience, accepts)| self.ui_clients.would_log_in(&claims, audience.as_deref(), *accepts))
     }
 
     /// Revokes the refresh token in a browser's form (RFC 7009).
@@ -151,8 +190,25 @@ impl Provider {
         Ok(())
     }
 
-    /// Sends a form as the UI's client, and returns a response that reports success.
+    /// Sends a form as the UI's client, and returns a response that reports success. Entra ID needs the page's origin, and
+    /// Keycloak refuses one that is not registered, before it uses up the code.
     async fn post(
+        &self,
+        metadata: &ProviderMetadata,
+        url: &str,
+        fields: Fields,
+        origin: Option<&str>,
+    ) -> Result<Answer, Error> {
+        let sends_origin = origin.is_some() && self.settings.oauth_client_secret.is_empty();
+        match self.post_once(metadata, url, fields.clone(), origin).await {
+            Err(Error::Refused(reason)) if sends_origin && reason.to_lowercase().contains("origin") => {
+                self.post_once(metadata, url, fields, None).await
+            }
+            result => result,
+        }
+    }
+
+    async fn post_once(
         &self,
         metadata: &ProviderMetadata,
         url: &str,
@@ -192,7 +248,11 @@ impl Provider {
         origin: Option<&str>,
     ) -> Option<(&'static str, String)> {
         let (id, secret) = (self.client_id(), &self.settings.oauth_client_secret);
-        if !secret.is_empty() && metadata.accepts_basic_auth() {
+        let uses_basic = match self.settings.oauth_client_auth_method.as_str() {
+            "" => metadata.accepts_basic_auth(),
+            method => method == "client_secret_basic",
+        };
+        if !secret.is_empty() && uses_basic {
             return Some(("Authorization", basic_login(id, secret)));
         }
         fields.push(("client_id".to_owned(), id.to_owned()));

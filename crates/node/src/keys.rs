@@ -356,6 +356,10 @@ pub(crate) const KEYS: &[Key] = &[
         "Additional path prefix for the management UI and the HTTP API, for use behind a reverse proxy; empty: none",
     ),
     key(
+        "management.public_metrics",
+        "Serve /metrics and /quorate/v1 on the management ports without a login; the Prometheus port never asks for one",
+    ),
+    key(
         "management.disable_basic_auth",
         "Whether the HTTP API and the management UI refuse passwords, and accept only bearer tokens",
     ),
@@ -372,6 +376,10 @@ pub(crate) const KEYS: &[Key] = &[
     key(
         "management.oauth_client_secret",
         "Secret of that client, which is never sent to browsers; empty: a public client",
+    ),
+    key(
+        "management.oauth_client_auth_method",
+        "How the client secret is sent: client_secret_basic or client_secret_post; empty: as the provider announces",
     ),
     key(
         "management.oauth_scopes",

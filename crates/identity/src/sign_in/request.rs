@@ -24,6 +24,12 @@ pub(super) fn grant(form: &[u8]) -> Result<Fields, SignInError> {
     names.iter().map(|name| required(form, name)).collect()
 }
 
+/// Returns the fields of a refresh with these scopes; `None` for another grant, or if it has scopes already.
+pub(super) fn with_scope(fields: &Fields, scopes: String) -> Option<Fields> {
+    let has = |wanted| fields.iter().any(|(name, _)| name == wanted);
+    (has("refresh_token") && !has("scope")).then(|| [fields.clone(), vec![("scope".to_owned(), scopes)]].concat())
+}
+
 /// Returns the fields of a request that revokes a refresh token.
 pub(super) fn revocation(form: &[u8]) -> Result<Fields, SignInError> {
     Ok(vec![required(form, "token")?, ("token_type_hint".to_owned(), "refresh_token".to_owned())])

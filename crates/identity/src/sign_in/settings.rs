@@ -33,6 +33,8 @@ pub struct SignInSettings {
     pub oauth_client_id: String,
     /// The secret of a confidential client.
     pub oauth_client_secret: String,
+    /// How the secret is sent: `client_secret_basic` or `client_secret_post`; by default as the provider announces.
+    pub oauth_client_auth_method: String,
     /// The scopes to request, separated by spaces.
     pub oauth_scopes: String,
     /// The provider's issuer URL; by default that of the back end.
@@ -49,6 +51,14 @@ impl SignInSettings {
     pub(super) fn check(&self) -> Result<(), String> {
         if self.oauth_client_id.trim().is_empty() {
             return Err("oauth_client_id is empty: set it to the id of the UI's client at the provider".to_owned());
+        }
+        match self.oauth_client_auth_method.as_str() {
+            "" => {}
+            "client_secret_basic" | "client_secret_post" if self.oauth_client_secret.is_empty() => {
+                return Err("oauth_client_auth_method needs oauth_client_secret: set that, or remove it".to_owned());
+            }
+            "client_secret_basic" | "client_secret_post" => {}
+            _ => return Err("oauth_client_auth_method must be client_secret_basic or client_secret_post".to_owned()),
         }
         let authorization = &self.oauth_authorization_endpoint_params;
         if request::fields(authorization.as_bytes()).iter().any(|(name, _)| name == "scope") {

@@ -29,6 +29,8 @@ fn wrong_settings_are_refused_by_name() {
         (CORP, "name = 'other'", "named 'other'"),
         (&CORP.replace("issuer", "jwks_uri"), "", "oauth_provider_url"),
         (CORP, "oauth_provider_url = 'http://corp.example'", "has no TLS"),
+        (CORP, "oauth_client_auth_method = 'jwt'", "must be client_secret_basic"),
+        (CORP, "oauth_client_auth_method = 'client_secret_post'", "needs oauth_client_secret"),
         (CORP, "oauth_metadata_url = 'corp.example'", "is not a URL"),
         (CORP, "oauth_authorization_endpoint_params = 'a=b&state=c'", "sets state"),
         (CORP, "oauth_authorization_endpoint_params = 'scope=a'", "use oauth_scopes"),
@@ -96,4 +98,22 @@ fn the_client_identifies_itself_in_a_way_that_the_provider_supports() {
         assert_eq!(sent, header.map(|(name, value)| (name, value.to_owned())));
         assert_eq!(fields, request::fields(form.as_bytes()));
     }
+}
+
+#[test]
+fn a_chosen_method_overrides_what_the_provider_announces() {
+    let provider =
+        provider(CORP, "oauth_client_secret = 's'\noauth_client_auth_method = 'client_secret_post'").unwrap();
+    let metadata = metadata(&provider, "token_endpoint_auth_methods_supported", Value::Null).unwrap();
+    let mut fields = Fields::new();
+    assert_eq!(provider.identify_client(&metadata, &mut fields, None), None);
+    assert_eq!(fields, request::fields(b"client_id=ui&client_secret=s"));
+}
+
+#[test]
+fn only_a_refresh_without_scopes_gets_those_of_the_sign_in() {
+    let scoped = |form: &[u8]| request::with_scope(&request::fields(form), "a".to_owned());
+    assert_eq!(scoped(b"refresh_token=r"), Some(request::fields(b"refresh_token=r&scope=a")));
+    assert_eq!(scoped(b"refresh_token=r&scope=b"), None);
+    assert_eq!(scoped(b"code=c"), None);
 }

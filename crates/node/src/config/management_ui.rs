@@ -11,12 +11,14 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct ManagementSection {
     /// Empty: the UI and the API are served at the root only.
     pub path_prefix: String,
+    pub public_metrics: bool,
     pub disable_basic_auth: bool,
     pub basic_auth_users: Vec<String>,
     pub oauth_enabled: bool,
     pub oauth_disable_basic_auth: bool,
     pub oauth_client_id: String,
     pub oauth_client_secret: String,
+    pub oauth_client_auth_method: String,
     pub oauth_scopes: String,
     pub oauth_provider_url: String,
     pub oauth_metadata_url: String,
@@ -29,12 +31,14 @@ impl Default for ManagementSection {
     fn default() -> Self {
         ManagementSection {
             path_prefix: String::new(),
+            public_metrics: true,
             disable_basic_auth: false,
             basic_auth_users: Vec::new(),
             oauth_enabled: false,
             oauth_disable_basic_auth: true,
             oauth_client_id: String::new(),
             oauth_client_secret: String::new(),
+            oauth_client_auth_method: String::new(),
             oauth_scopes: String::new(),
             oauth_provider_url: String::new(),
             oauth_metadata_url: String::new(),
@@ -50,6 +54,7 @@ impl ManagementSection {
     pub(crate) fn login_methods(&self, backends: &Chain) -> anyhow::Result<LoginMethods> {
         let mut methods = LoginMethods::default();
         methods.password_users = self.disable_basic_auth.then(|| self.basic_auth_users.clone());
+        methods.guards_metrics = !self.public_metrics;
         if self.oauth_enabled {
             methods.providers = self.providers(backends)?;
             methods.hides_password_form = self.oauth_disable_basic_auth;
@@ -106,6 +111,7 @@ impl ManagementSection {
         SignInSettings {
             oauth_client_id: self.oauth_client_id.clone(),
             oauth_client_secret: self.oauth_client_secret.clone(),
+            oauth_client_auth_method: self.oauth_client_auth_method.clone(),
             oauth_scopes: self.oauth_scopes.clone(),
             oauth_provider_url: self.oauth_provider_url.clone(),
             oauth_metadata_url: self.oauth_metadata_url.clone(),

@@ -12,7 +12,10 @@ export interface Tokens {
   provider: string;
   access: string;
   refresh: string | undefined;
+  /** The ID token of the sign-in, unless it would log in. Sign-out puts it into a URL. */
   id: string | undefined;
+  /** The user that the ID token names. */
+  subject: string | undefined;
   /** By the browser's clock. Undefined if the provider has not stated a lifetime. */
   refreshAtMs: number | undefined;
 }
@@ -101,7 +104,11 @@ export async function refresh(old: Tokens): Promise<Tokens> {
   const options = throughNode(old.provider, "token");
   const answer = await oauth.refreshTokenGrantRequest(metadata, { client_id }, oauth.None(), old.refresh, options);
   const next = tokensOf(old.provider, await oauth.processRefreshTokenResponse(metadata, { client_id }, answer));
-  return { ...next, refresh: next.refresh ?? old.refresh, id: next.id ?? old.id };
+  // OpenID Connect Core, section 12.2.
+  if (next.subject !== undefined && old.subject !== undefined && next.subject !== old.subject)
+    throw new Error("the identity provider has refreshed the session for another user");
+  // A refreshed ID token has no nonce, by which the node would know it.
+  return { ...next, refresh: next.refresh ?? old.refresh, id: old.id, subject: old.subject };
 }
 
 /** Revokes the refresh token, if the provider supports that. */
@@ -148,10 +155,12 @@ function urlWith(endpoint: string, parameters: Record<string, string | undefined
 }
 
 function tokensOf(provider: string, response: oauth.TokenEndpointResponse): Tokens {
-  const { access_token: access, refresh_token: refresh, id_token: id, expires_in: lifetimeS } = response;
-  if (lifetimeS === undefined) return { provider, access, refresh, id, refreshAtMs: undefined };
+  const { access_token: access, refresh_token: refresh, expires_in: lifetimeS } = response;
+  const id = response.id_token_logs_in === true ? undefined : response.id_token;
+  const subject = oauth.getValidatedIdTokenClaims(response)?.sub;
+  if (lifetimeS === undefined) return { provider, access, refresh, id, subject, refreshAtMs: undefined };
   const usableS = lifetimeS - Math.min(REFRESH_MARGIN_S, lifetimeS / 4);
-  return { provider, access, refresh, id, refreshAtMs: Date.now() + usableS * 1000 };
+  return { provider, access, refresh, id, subject, refreshAtMs: Date.now() + usableS * 1000 };
 }
 
 async function registration(provider: string): Promise<Registration> {
