@@ -69,6 +69,10 @@ table! {
         JoinedPriorities: "keeping priority 0 in order with no priority", "Messages without a priority overtake those with 0";
         PassedMessages: "letting others pass a message that keeps coming back", "It stays at the head of its quorum queue";
         ClassicPolicy: "the policy key rabbitmq-classic", "Refused";
+        BoundedCommands: "doing the work of a large command in steps",
+            "A purge, a new limit or a mass expiry of millions of messages holds up the other queues of its thread";
+        EqualKeysInCommit: "counting equal deduplication keys of one commit once", "Each counts against `x-max-length`";
+        ForgetKeys: "forgetting the deduplication keys of a queue", "Refused";
         NamedGroupFormat: "naming a group's format in its snapshots";
     }
     Requirement::Format(DataFormat::V4) => {

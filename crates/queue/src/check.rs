@@ -105,7 +105,7 @@ fn check_queue(queue: &Queue) -> Result<(), String> {
         return Err("it has come to its end, but is here".to_owned());
     }
     queue.letters.as_ref().map_or(Ok(()), |letters| letters.check())?;
-    if queue.is_over() && queue.config.overflow == Overflow::DropHead {
+    if queue.is_over() && queue.config.overflow == Overflow::DropHead && queue.behind.is_none() {
         return Err("more messages wait than may".to_owned());
     }
     if queue.wants_attention() || queue.marked {

@@ -411,6 +411,11 @@ pub enum Command {
         /// The latest that the true time may be.
         latest: Timestamp,
     },
+    /// Forgets the deduplication keys of a queue. From data format 5 on. Reply: `Done`.
+    ForgetKeys {
+        /// The queue.
+        queue: QueueId,
+    },
 }
 
 /// Identifies the messages of a [`Command::EnqueueOnce`].
@@ -579,6 +584,7 @@ impl Command {
             | Command::RevokeLease { queue, .. }
             | Command::Purge { queue }
             | Command::Inspect { queue }
+            | Command::ForgetKeys { queue }
             | Command::Touch { queue } => (Some(*queue), &[]),
             Command::Stream(command) => (Some(command.stream()), &[]),
             Command::Move(step) => (step.queue_of_session(), &[]),

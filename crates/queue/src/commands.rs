@@ -145,6 +145,11 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         &Command::RevokeLease { queue, holder } => lease::revoke(machine, queue, holder, out),
         Command::NodeLoss => node_down::note_loss(machine),
         Command::AdoptFormat(format) => machine.switch_to(*format, out),
+        Command::ForgetKeys { queue } => {
+            machine.adopt(Capability::ForgetKeys, out);
+            machine.with_queue(*queue, out, |state, work| state.forget_keys(work));
+            Reply::Done
+        }
         Command::Resume => machine.resume(),
         Command::DoubtClock { latest } => machine.doubt_clock(*latest),
     }

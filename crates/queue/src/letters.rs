@@ -1,6 +1,8 @@
 //! The dead letters of one queue: numbered as their messages die, sent to the leader's node within a window, and kept
 //! until they have reached all their target queues.
 
+mod runs;
+
 use std::collections::VecDeque;
 
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
@@ -9,7 +11,10 @@ use crate::{
     DeadLetter, DeadLetterStrategy, DeadLetters, DeathReason, QueueConfig, Reference, held::Taken, lanes::Portion,
     machine::NEVER, number, rows::Rows,
 };
+use runs::Run;
 
+/// Shorter runs take less memory as rows.
+const RUN_LETTERS_MIN: u32 = 4;
 /// Most dead letters that may be on their way at once: more would keep no target queue busier.
 const WINDOW_LETTERS: u64 = 256;
 /// Most bytes of bodies that may be on their way at once.
@@ -26,6 +31,9 @@ pub(crate) struct Letters {
     pub(crate) told_up_to: u64,
     /// Letters that are on their way or have yet to be sent, by number.
     pending: Rows<7>,
+    /// More letters that have yet to be sent, by number, and how many they are.
+    runs: VecDeque<Run>,
+    in_runs: u64,
     /// Letters that could not be delivered, with the time at which they get a new number, ascending.
     pub(crate) retries: VecDeque<(Timestamp, Letter)>,
     /// Letters whose bodies are lost. They get new numbers when those are found.
@@ -74,6 +82,8 @@ impl Default for Letters {
             next_number: 1,
             told_up_to: 0,
             pending: Rows::default(),
+            runs: VecDeque::new(),
+            in_runs: 0,
             retries: VecDeque::new(),
             withheld: Vec::new(),
             counters: LetterCounters::default(),
@@ -90,13 +100,14 @@ impl Letters {
     pub(crate) fn allocated(&self) -> usize {
         size_of::<Self>()
             + self.pending.allocated()
+            + crate::stats::memory::sum(self.runs.iter(), Run::allocated)
             + self.retries.capacity() * size_of::<(Timestamp, Letter)>()
             + self.withheld.capacity() * size_of::<Letter>()
     }
 
     /// Number of letters, on their way or waiting.
     pub(crate) fn count(&self) -> u64 {
-        self.pending.len() + number::count(self.retries.len() + self.withheld.len())
+        self.pending.len() + self.in_runs + number::count(self.retries.len() + self.withheld.len())
     }
 
     /// Sum of the letters' body sizes. Unit: bytes.
@@ -111,12 +122,12 @@ impl Letters {
 
     /// The letters that are on their way or have yet to be sent, with their numbers, ascending.
     pub(crate) fn pending(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {
-        self.pending.iter().map(Letter::from_row)
+        self.pending_from(0)
     }
 
     /// Returns a letter that is on its way or has yet to be sent.
     pub(crate) fn get(&self, number: u64) -> Option<Letter> {
-        let (found, letter) = Letter::from_row(self.pending.iter_from(number).next()?);
+        let (found, letter) = self.pending_from(number).next()?;
         (found == number).then_some(letter)
     }
 
@@ -130,6 +141,12 @@ impl Letters {
         self.counters.made[reason_index(reason)] += messages.count();
         match messages {
             Portion::One(message) => self.push(letter(message, reason, now)),
+            Portion::Piece(piece) if piece.count >= RUN_LETTERS_MIN => {
+                self.runs.push_back(Run::new(self.next_number, letter(&Taken::of_piece(piece, 0), reason, now), piece));
+                self.next_number += u64::from(piece.count);
+                self.in_runs += u64::from(piece.count);
+                self.bytes += piece.bytes();
+            }
             Portion::Piece(piece) => {
                 for at in 0..piece.count {
                     self.push(letter(&Taken::of_piece(piece, at), reason, now));
@@ -143,7 +160,7 @@ impl Letters {
         self.told_up_to + 1 < self.next_number
             && self.outstanding < WINDOW_LETTERS
             && self.outstanding_bytes < WINDOW_BYTES
-            && self.pending.last_key().is_some_and(|(last, _)| last > self.told_up_to)
+            && (self.in_runs > 0 || self.pending.last_key().is_some_and(|(last, _)| last > self.told_up_to))
     }
 
     /// Adds to `out` the next letters to send to the leader's node, as far as the window goes.
@@ -151,6 +168,8 @@ impl Letters {
         if !self.has_news() {
             return;
         }
+        let window_end = self.unsent().take(number::narrow(WINDOW_LETTERS)).last();
+        self.unpack_runs(window_end.map_or(0, |(number, _)| number));
         let mut messages = Vec::new();
         for (number, letter) in self.pending.iter_from(self.told_up_to + 1).map(Letter::from_row) {
             if self.outstanding >= WINDOW_LETTERS || self.outstanding_bytes >= WINDOW_BYTES {
@@ -212,6 +231,7 @@ impl Letters {
 
     /// Withholds the waiting letters of the log entries for which `is_lost` holds.
     pub(crate) fn withhold(&mut self, is_lost: impl Fn(u64) -> bool) {
+        self.unpack_runs(u64::MAX);
         self.withheld.extend(self.retries.iter().map(|(_, letter)| *letter).filter(|letter| is_lost(letter.index)));
         self.retries.retain(|(_, letter)| !is_lost(letter.index));
         let unsent: Vec<(u64, Letter)> = self.unsent().filter(|(_, letter)| is_lost(letter.index)).collect();
@@ -237,6 +257,7 @@ impl Letters {
 
     /// Gives the pending letters new numbers from at least `first` on, and has them all sent again.
     pub(crate) fn renumber_from(&mut self, first: u64) {
+        self.unpack_runs(u64::MAX);
         self.next_number = self.next_number.max(first);
         self.told_up_to = self.next_number - 1;
         for (_, letter) in std::mem::take(&mut self.pending).iter().map(Letter::from_row) {
@@ -250,6 +271,8 @@ impl Letters {
         self.for_each_reference(on_reference);
         self.counters.dropped += self.count();
         self.pending = Rows::default();
+        self.runs = VecDeque::new();
+        self.in_runs = 0;
         self.retries.clear();
         (self.withheld, self.withheld_bytes) = (Vec::new(), 0);
         (self.bytes, self.outstanding, self.outstanding_bytes) = (0, 0, 0);
@@ -259,6 +282,7 @@ impl Letters {
     /// Drops the letters of the log entries for which `is_dropped` holds, and calls `release` with the index of each. Returns
     /// their number.
     pub(crate) fn drop_entries(&mut self, is_dropped: impl Fn(u64) -> bool, release: impl FnMut(u64)) -> u64 {
+        self.unpack_runs(u64::MAX);
         let before = self.count();
         self.all().map(|letter| letter.index).filter(|index| is_dropped(*index)).for_each(release);
         let pending: Vec<(u64, Letter)> = self.pending().filter(|(_, letter)| is_dropped(letter.index)).collect();
@@ -334,7 +358,31 @@ impl Letters {
     }
 
     fn unsent(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {
-        self.pending.iter_from(self.told_up_to + 1).map(Letter::from_row)
+        self.pending_from(self.told_up_to + 1)
+    }
+
+    /// Merges the rows and the runs from a number on.
+    fn pending_from(&self, first: u64) -> impl Iterator<Item = (u64, Letter)> + '_ {
+        let mut rows = self.pending.iter_from(first).map(Letter::from_row).peekable();
+        let passed = self.runs.partition_point(|run| run.first_number + u64::from(run.count) <= first);
+        let runs = self.runs.range(passed..).flat_map(Run::letters);
+        let mut runs = runs.skip_while(move |(number, _)| *number < first).peekable();
+        std::iter::from_fn(move || {
+            let next_of_runs = runs.peek().map_or(u64::MAX, |(number, _)| *number);
+            rows.next_if(|(number, _)| *number < next_of_runs).or_else(|| runs.next())
+        })
+    }
+
+    /// Makes rows of the runs that begin at or before a number.
+    fn unpack_runs(&mut self, up_to: u64) {
+        while self.runs.front().is_some_and(|run| run.first_number <= up_to)
+            && let Some(run) = self.runs.pop_front()
+        {
+            self.in_runs -= u64::from(run.count);
+            for (number, letter) in run.letters() {
+                self.pending.insert(letter.to_row(number));
+            }
+        }
     }
 
     fn in_flight(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {

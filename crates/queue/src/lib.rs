@@ -36,6 +36,7 @@ mod producers;
 mod queue;
 mod receipts;
 mod references;
+mod remains;
 mod rows;
 #[cfg(test)]
 mod scaling;
@@ -72,7 +73,7 @@ pub use outcome::{
 pub use queue::Place;
 pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;
-pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats, STORED_OVERHEAD};
+pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats, STORED_OVERHEAD, STORED_PARTS, StoredParts};
 pub use stream::{Retention, StreamPart, StreamStart};
 pub use transactions::{
     Changes, Decision, Finish, PreparedTransaction, RollbackCause, Settlement, SettlementKind, TransactionHeader,

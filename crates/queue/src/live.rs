@@ -1,33 +1,40 @@
 //! Live counts: how many messages in queues refer to each log entry, and so which blobs are still needed.
 //!
 //! Counts lie in blocks of consecutive entries, so that a backlog of single messages costs about four bytes for each,
-//! while one message that is stuck for ever keeps only its own block. The entry that is being applied is counted apart:
+//! while a block with few live entries is a short list. The entry that is being applied is counted apart:
 //! its messages may die while others of it are still coming, and it must be reported dead once, at its end.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use crate::Reference;
 
-/// Number of entries in a block. Small enough that a lonely live entry costs half a kilobyte, large enough that the
-/// tree of blocks weighs little beside the counts.
+/// Number of entries in a block. Large enough that the tree of blocks weighs little beside the counts.
 const BLOCK_ENTRIES: u64 = 128;
 
 /// The number of references to each log entry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LiveCounts {
-    blocks: BTreeMap<u64, Arc<Block>>,
-    /// The last block that became empty, all zero: where each message dies before the next comes, no block is made
-    /// anew.
-    spare: Option<Arc<Block>>,
+    blocks: BTreeMap<u64, Block>,
     open: Option<OpenEntry>,
     messages: u64,
     entries: u64,
 }
 
+/// A full block becomes a list again when it has no more live entries than this.
+const FEW_ENTRIES: usize = 4;
+
+/// A slow stream in a busy group has one live entry in each block.
 #[derive(Clone, Debug)]
-struct Block {
+enum Block {
+    /// The place and the count of each live entry, unordered; a count of zero marks a free slot.
+    Few([u8; FEW_ENTRIES], [u32; FEW_ENTRIES]),
+    Many(Arc<Counts>),
+}
+
+#[derive(Clone, Debug)]
+struct Counts {
     counts: [u32; 128],
-    live_entries: u32,
+    live_entries: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +48,59 @@ struct OpenEntry {
 pub(crate) struct TooManyReferences;
 
 impl Block {
-    const EMPTY: Block = Block { counts: [0; 128], live_entries: 0 };
+    const EMPTY: Block = Block::Few([0; FEW_ENTRIES], [0; FEW_ENTRIES]);
+
+    fn get(&self, at: u8) -> u32 {
+        match self {
+            Block::Few(places, counts) => {
+                places.iter().zip(counts).filter(|(place, _)| **place == at).map(|(_, count)| count).sum()
+            }
+            Block::Many(many) => many.counts[usize::from(at)],
+        }
+    }
+
+    fn set(&mut self, at: u8, count: u32) {
+        match self {
+            Block::Few(places, counts) => {
+                let own = (0..FEW_ENTRIES).find(|slot| places[*slot] == at && counts[*slot] > 0);
+                if let Some(slot) = own.or_else(|| counts.iter().position(|count| *count == 0)) {
+                    places[slot] = at;
+                    counts[slot] = count;
+                    return;
+                }
+                let mut many = Counts { counts: [0; 128], live_entries: FEW_ENTRIES };
+                places.iter().zip(*counts).for_each(|(place, count)| many.counts[usize::from(*place)] = count);
+                *self = Block::Many(Arc::new(many));
+                self.set(at, count);
+            }
+            Block::Many(many) => {
+                let many = Arc::make_mut(many);
+                let before = std::mem::replace(&mut many.counts[usize::from(at)], count);
+                many.live_entries = many.live_entries + usize::from(count > 0) - usize::from(before > 0);
+                // Not at once when it would fit: a busy queue would change the form with each entry.
+                if many.live_entries <= FEW_ENTRIES / 2 {
+                    let mut few = Block::EMPTY;
+                    self.iter().for_each(|(at, count)| few.set(at, count));
+                    *self = few;
+                }
+            }
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        matches!(self, Block::Few(_, counts) if *counts == [0; FEW_ENTRIES])
+    }
+
+    /// The place and the count of each live entry, ascending.
+    fn iter(&self) -> impl Iterator<Item = (u8, u32)> + '_ {
+        let places = match self {
+            Block::Few(places, _) => {
+                places.iter().copied().min().unwrap_or(0)..=places.iter().copied().max().unwrap_or(0)
+            }
+            Block::Many(_) => 0..=127,
+        };
+        places.map(|at| (at, self.get(at))).filter(|(_, count)| *count > 0)
+    }
 }
 
 impl LiveCounts {
@@ -79,15 +138,14 @@ impl LiveCounts {
             return;
         }
         let (number, at) = place(index);
-        let block = Arc::make_mut(self.blocks.get_mut(&number).expect("a released entry is live"));
-        let left = block.counts[at].checked_sub(count).expect("a released reference was counted");
-        block.counts[at] = left;
+        let block = self.blocks.get_mut(&number).expect("a released entry is live");
+        let left = block.get(at).checked_sub(count).expect("a released reference was counted");
+        block.set(at, left);
         if left > 0 {
             return;
         }
-        block.live_entries -= 1;
-        if block.live_entries == 0 {
-            self.spare = self.blocks.remove(&number);
+        if block.is_empty() {
+            self.blocks.remove(&number);
         }
         self.entries -= 1;
         dead.push(index);
@@ -122,34 +180,29 @@ impl LiveCounts {
     /// Number of references to an entry that is not open.
     pub(crate) fn count(&self, index: u64) -> u32 {
         let (number, at) = place(index);
-        self.blocks.get(&number).map_or(0, |block| block.counts[at])
+        self.blocks.get(&number).map_or(0, |block| block.get(at))
     }
 
     /// The log index of each live entry with its number of references, ascending.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, u32)> + '_ {
         self.blocks.iter().flat_map(|(number, block)| {
             let first = number * BLOCK_ENTRIES;
-            let counts = (0..BLOCK_ENTRIES).zip(block.counts).filter(|(_, count)| *count > 0);
-            counts.map(move |(at, count)| (first + at, count))
+            block.iter().map(move |(at, count)| (first + u64::from(at), count))
         })
     }
 
     /// Changes an entry's count to what `count` makes of it, which must not be zero.
     fn set(&mut self, index: u64, count: impl FnOnce(u32) -> u32) {
         let (number, at) = place(index);
-        let spare = &mut self.spare;
-        let block = self.blocks.entry(number).or_insert_with(|| spare.take().unwrap_or_else(|| Arc::new(Block::EMPTY)));
-        let block = Arc::make_mut(block);
-        if block.counts[at] == 0 {
-            block.live_entries += 1;
-            self.entries += 1;
-        }
-        block.counts[at] = count(block.counts[at]);
+        let block = self.blocks.entry(number).or_insert(Block::EMPTY);
+        let before = block.get(at);
+        self.entries += u64::from(before == 0);
+        block.set(at, count(before));
     }
 }
 
-fn place(index: u64) -> (u64, usize) {
-    let at = usize::try_from(index % BLOCK_ENTRIES).expect("a place in a block is small");
+fn place(index: u64) -> (u64, u8) {
+    let at = u8::try_from(index % BLOCK_ENTRIES).expect("a place in a block is small");
     (index / BLOCK_ENTRIES, at)
 }
 

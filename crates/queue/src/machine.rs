@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 
-use capabilities::DataFormat;
+use capabilities::{Capability, DataFormat};
 use types::{NodeId, QueueId, SessionId, Timestamp};
 
 use crate::{
@@ -24,6 +24,7 @@ use crate::{
     producers::Producers,
     queue::{Queue, Work, unlimited_budget},
     receipts::Receipts,
+    remains::Remains,
     sessions::Sessions,
     sources::Sources,
     streams,
@@ -37,6 +38,11 @@ pub(crate) const NEVER: Timestamp = Timestamp(u64::MAX);
 
 /// The work limit of one tick, in messages moved and queues visited. That much takes a few milliseconds.
 const TICK_WORK_MAX: u64 = 10_000;
+
+/// The messages that may expire, become due or be dropped in one entry, beside one for each that it adds.
+const ENTRY_WORK_MAX: u64 = 50_000;
+/// What each further command may still do, so that small queues do not fall behind with a large one.
+const COMMAND_WORK_MIN: u64 = 16;
 
 /// The position and timestamp of a log entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -65,6 +71,9 @@ pub struct Machine {
     pub(crate) sessions: Sessions,
     pub(crate) producers: Producers,
     pub(crate) live: LiveCounts,
+    pub(crate) remains: Remains,
+    /// What the current entry has used of [`ENTRY_WORK_MAX`].
+    pub(crate) entry_work: u64,
     /// Tombstones: the ids of deleted queues, kept until the metadata has removed them too. Ids are never reused.
     pub(crate) ended: BTreeSet<QueueId>,
     /// The queues that have sent dead letters to this group, with the numbers received, for deduplication.
@@ -111,11 +120,15 @@ impl Machine {
         self.serve_waiting(out);
         self.live.close(slots > 0, &mut out.dead);
         self.entry_time = time::EntryTime::default();
+        self.entry_work = 0;
     }
 
     /// Returns when the next [`Command::Tick`](crate::Command::Tick) is due, or `None` if no timer is set. The deadline
     /// may be too early, which that tick corrects, but never too late.
     pub fn next_deadline(&self) -> Option<Timestamp> {
+        if !self.remains.is_empty() {
+            return Some(Timestamp(0));
+        }
         self.deadlines.first().map(|(deadline, _)| deadline).into_iter().chain(self.streams.next_deadline()).min()
     }
 
@@ -233,7 +246,7 @@ impl Machine {
         out: &mut Outcome,
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
-        // The budget is unlimited, because no command may see an expired message.
+        // No command may see anything that has expired. From data format 5 on, `Work::budget` bounds the work for messages.
         self.with_queue_within(&mut unlimited_budget(), id, out, work)
     }
 
@@ -245,6 +258,11 @@ impl Machine {
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
         let latest = self.latest_time();
+        let allowed = if self.has(Capability::BoundedCommands) {
+            ENTRY_WORK_MAX.saturating_sub(self.entry_work).max(COMMAND_WORK_MIN)
+        } else {
+            unlimited_budget()
+        };
         let queue = Arc::make_mut(self.queues.get_mut(&id)?);
         let mut context = Work {
             id,
@@ -260,6 +278,8 @@ impl Machine {
             format: self.format,
             duplicates: &mut out.duplicates,
             buried: queue.index.is_some().then(Vec::new),
+            budget: allowed,
+            remains: &mut self.remains,
         };
         let has_prepared = || crate::transactions::parts_in(&self.parts, id).any(|(_, part)| !part.batches.is_empty());
         context.releaser.watch_departures(queue.has_keys_of_messages());
@@ -270,8 +290,12 @@ impl Machine {
             queue.forget_buried(&mut context);
             queue.await_letters(&context, has_prepared);
         }
+        let enqueued = queue.counters.enqueued;
         let result = queue.end.is_none().then(|| work(queue, &mut context));
+        context.budget = context.budget.saturating_add(queue.counters.enqueued - enqueued);
         queue.drop_overflow(&mut context);
+        queue.note_progress(&context);
+        self.entry_work += allowed.saturating_sub(context.budget);
         queue.drop_departed_keys(&mut context);
         queue.forget_buried(&mut context);
         queue.await_letters(&context, has_prepared);
@@ -296,8 +320,16 @@ impl Machine {
 
     /// Removes a queue with its messages, and cancels its consumers. Returns how many messages were ready.
     pub(crate) fn remove_queue(&mut self, id: QueueId, out: &mut Outcome) -> u64 {
-        let Some(queue) = self.queues.remove(&id) else { return 0 };
+        let Some(mut queue) = self.queues.remove(&id) else { return 0 };
+        let depth = queue.depth();
         let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
+        if queue.leaves_remains(self.format.has(Capability::BoundedCommands)) {
+            let queue = Arc::make_mut(&mut queue);
+            self.remains.add_ready(std::mem::take(&mut queue.lanes));
+            queue.index.iter_mut().for_each(|index| self.remains.add_ready(std::mem::take(&mut index.ready)));
+            self.remains.add_delayed(queue.delayed.take());
+            self.remains.release(&mut releaser);
+        }
         queue.release_all(&mut releaser);
         releaser.finish();
         out.cancelled.extend(queue.cancelled(id));
@@ -308,13 +340,17 @@ impl Machine {
         self.ended.insert(id);
         self.moves.forget(id);
         self.drop_parts(id, out);
-        queue.depth()
+        depth
     }
 
     /// Runs expired timers, up to [`TICK_WORK_MAX`].
     pub(crate) fn tick(&mut self, out: &mut Outcome) {
+        let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
+        self.remains.release(&mut releaser);
+        releaser.finish();
         let mut budget = TICK_WORK_MAX;
         while budget > 0
+            && (self.entry_work < ENTRY_WORK_MAX || !self.has(Capability::BoundedCommands))
             && let Some((deadline, id)) = self.deadlines.first()
             && deadline <= self.time
         {

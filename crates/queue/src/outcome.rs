@@ -189,6 +189,8 @@ pub struct Got {
     pub delivery_count: u32,
     /// Ready messages left in the queue.
     pub remaining: u64,
+    /// What is left of the message's time to live, if that has begun. Unit: milliseconds.
+    pub ttl_ms: Option<u64>,
 }
 
 /// Messages that `Peek` has found.

@@ -3,6 +3,7 @@
 //! Each message that comes in gets the next position, and returns to that position when a consumer gives it back.
 
 mod arrivals;
+mod catch_up;
 mod death;
 mod declined;
 mod deduplication;
@@ -18,6 +19,7 @@ mod prepared;
 mod serve;
 mod settle;
 
+pub(crate) use catch_up::Batch;
 pub(crate) use due::unlimited_budget;
 pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
 pub use find::Place;
@@ -43,6 +45,7 @@ use crate::{
     letters::{Letters, reason_index},
     live::Releaser,
     machine::NEVER,
+    remains::Remains,
     sessions::Sessions,
 };
 pub(crate) use delayed::Delayed;
@@ -68,6 +71,8 @@ pub(crate) struct Queue {
     pub(crate) leases: Option<Box<Leases>>,
     /// `None` while no transaction holds room or deliveries.
     pub(crate) prepared: Option<Box<prepared::Prepared>>,
+    /// `None` while no command has left work for later.
+    pub(crate) behind: Option<Box<catch_up::Behind>>,
     /// `None` before the first deduplication key.
     pub(crate) keys: Option<Box<deduplication::Keys>>,
     /// `None` while no attached consumer has declined a message.
@@ -106,7 +111,7 @@ pub(crate) struct Queue {
 }
 
 // A hundred thousand idle queues are some fifty megabytes.
-const _: () = assert!(size_of::<Queue>() <= 488);
+const _: () = assert!(size_of::<Queue>() <= 496);
 
 /// How often each thing has happened to a queue's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -170,6 +175,10 @@ pub(crate) struct Work<'a> {
     pub(crate) duplicates: &'a mut u64,
     /// Collects the positions of messages that die, if the queue has an index.
     pub(crate) buried: Option<Vec<u64>>,
+    /// The messages that may still expire, become due or be dropped. The rest is left to ticks.
+    pub(crate) budget: u64,
+    /// Takes the messages of a large purge.
+    pub(crate) remains: &'a mut Remains,
 }
 
 impl Queue {
@@ -185,6 +194,7 @@ impl Queue {
             keyed: None,
             leases: None,
             prepared: None,
+            behind: None,
             keys: None,
             declined: None,
             index: None,
@@ -229,12 +239,8 @@ impl Queue {
             index.mark_all_pending();
         }
         let kind = |config: &QueueConfig| config.deduplication.as_ref().map(std::mem::discriminant);
-        if kind(&before) != kind(config)
-            && let Some(keys) = self.keys.take()
-            && keys.duplicates > 0
-            && work.format.has(Capability::WholeCounts)
-        {
-            self.unstored.get_or_insert_default().earlier_duplicates += keys.duplicates;
+        if kind(&before) != kind(config) {
+            self.forget_keys(work);
         }
         self.lower_due(self.keys_due());
         if before.expires_ms != config.expires_ms {
@@ -273,7 +279,12 @@ impl Queue {
     pub(crate) fn attend(&mut self, work: &mut Work<'_>) {
         self.serve(work);
         // Deliveries use up the room that unlabelled messages had, and a dropped message can free its group.
-        while self.index.is_some() && self.config.overflow == Overflow::DropHead && self.is_over() {
+        while self.index.is_some()
+            && self.config.overflow == Overflow::DropHead
+            && work.budget > 0
+            && !self.is_catching_up()
+            && self.is_over()
+        {
             self.drop_overflow(work);
             self.serve(work);
         }
@@ -294,21 +305,38 @@ impl Queue {
         has_match && !self.is_halted()
     }
 
-    /// Returns whether consumers get no messages: the queue is paused, or its single active consumer has left a commit open.
+    /// Returns whether consumers get no messages: the queue is paused or catches up, or its single active consumer has left a
+    /// commit open.
     #[inline]
     pub(crate) fn is_halted(&self) -> bool {
-        self.config.is_paused || self.prepared.as_ref().is_some_and(|prepared| prepared.halting_locks > 0)
+        self.config.is_paused
+            || self.is_catching_up()
+            || self.prepared.as_ref().is_some_and(|prepared| prepared.halting_locks > 0)
     }
 
     /// Drops all messages that no consumer holds and returns how many there were; drops waiting dead letters too.
     pub(crate) fn purge(&mut self, work: &mut Work<'_>) -> u64 {
         self.forget_refusals(|_| true);
-        let purged = self.ready() + self.purge_delayed(work);
-        let releaser = &mut work.releaser;
-        if let Some(index) = &mut self.index {
-            index.purge(&self.lanes, &self.consumers).clear(|slots| releaser.remove(slots));
+        let is_large = self.leaves_remains(work.format.has(Capability::BoundedCommands));
+        let mut purged = self.ready();
+        if is_large && self.index.is_none() {
+            purged += self.delayed.as_ref().map_or(0, |delayed| delayed.count());
+            work.remains.add_delayed(self.delayed.take());
         }
-        self.lanes.clear(|slots| releaser.remove(slots));
+        purged += self.purge_delayed(work);
+        let releaser = &mut work.releaser;
+        let labelled = self.index.as_mut().map(|index| index.purge(&self.lanes, &self.consumers));
+        for mut lanes in labelled.into_iter().chain([std::mem::take(&mut self.lanes)]) {
+            if is_large {
+                work.remains.add_ready(lanes);
+            } else {
+                lanes.clear(|slots| releaser.remove(slots));
+            }
+        }
+        if is_large {
+            work.remains.release(releaser);
+            self.keep_keys_of_held();
+        }
         // The dead letters of keyed state are wills.
         if self.keyed.is_none()
             && let Some(letters) = &mut self.letters

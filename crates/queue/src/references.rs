@@ -73,6 +73,7 @@ impl Machine {
     /// It walks the whole state; called on a clone of the machine, it holds up nothing.
     pub fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         self.moves.transit.iter().for_each(|transit| transit.for_each_reference(&mut on_reference));
+        self.remains.for_each_reference(&mut on_reference);
         self.for_each_reference_by_queue(|_, reference| on_reference(reference));
     }
 

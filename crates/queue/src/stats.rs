@@ -11,6 +11,13 @@ use crate::{ConsumerOptions, Machine, QueueConfig};
 /// What a stored message counts beside its body, so that empty ones fill a quota too. Unit: bytes.
 pub const STORED_OVERHEAD: u64 = 64;
 
+/// The names of what a quota of stored bytes counts.
+pub const STORED_PARTS: [&str; 5] =
+    ["messages", "deduplication_keys", "groups_and_selectors", "sessions", "transactions"];
+
+/// The size of each of [`STORED_PARTS`]. Unit: bytes.
+pub type StoredParts = [u64; STORED_PARTS.len()];
+
 /// A queue's depth and counters. Counters start when the queue is created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QueueStats {
@@ -141,6 +148,11 @@ impl Machine {
     /// of them and for each deduplication key and indexed value, twice that for each backlog of a group, and the sessions of
     /// client ids. Unit: bytes.
     pub fn stored_bytes(&self, queue: QueueId) -> u64 {
+        self.stored_parts(queue).iter().sum()
+    }
+
+    /// The same, by [`STORED_PARTS`].
+    pub fn stored_parts(&self, queue: QueueId) -> StoredParts {
         let stats = self.stats(queue).unwrap_or_default();
         let messages = stats.ready + stats.unacked + stats.delayed + stats.dead_letters.waiting;
         let bodies = stats.ready_bytes + stats.unacked_bytes + stats.delayed_bytes + stats.dead_letters.waiting_bytes;
@@ -149,8 +161,13 @@ impl Machine {
         let index = self.queues.get(&queue).and_then(|state| state.index.as_ref());
         let match_keys = index.map_or(0, |index| index.match_keys.len());
         let backlogs = index.map_or(0, |index| crate::number::count(index.group_backlogs.len()));
-        let overhead = (messages + stats.deduplication_keys + match_keys + 2 * backlogs) * STORED_OVERHEAD;
-        bodies + overhead + self.prepared_bytes(queue) + crate::number::count(sessions)
+        [
+            bodies + messages * STORED_OVERHEAD,
+            stats.deduplication_keys * STORED_OVERHEAD,
+            (match_keys + 2 * backlogs) * STORED_OVERHEAD,
+            crate::number::count(sessions),
+            self.prepared_bytes(queue),
+        ]
     }
 
     /// The oldest message of a queue that is ready or unacknowledged. Only each consumer's earliest delivery is looked at.

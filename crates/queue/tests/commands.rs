@@ -391,14 +391,14 @@ fn a_fetched_message_is_held_under_consumer_zero_until_it_is_settled() {
     let mut group = Group::new();
     let index = group.publish(2);
     let message = |slot| MessageRef { index, slot };
-    let got = Got { seq: 1, message: message(0), redelivered: false, delivery_count: 0, remaining: 1 };
+    let got = Got { seq: 1, message: message(0), redelivered: false, delivery_count: 0, remaining: 1, ttl_ms: None };
     assert_eq!(group.run(get(false)), Reply::Got(got));
     assert_eq!(group.run(give_back(0, 1, 1, true)), Reply::Done);
     let got = Got { seq: 2, redelivered: true, delivery_count: 1, ..got };
     assert_eq!(group.run(get(false)), Reply::Got(got));
     assert_eq!(group.reissued(), [delivery(0, 2, vec![again(index, 0, 1)])]);
     group.run(settle(0, 2, 2));
-    let got = Got { seq: 3, message: message(1), redelivered: false, delivery_count: 0, remaining: 0 };
+    let got = Got { seq: 3, message: message(1), redelivered: false, delivery_count: 0, remaining: 0, ttl_ms: None };
     assert_eq!(group.run(get(false)), Reply::Got(got), "a sequence number is never used again");
     assert_eq!(group.run(get(false)), Reply::Empty);
     assert_eq!(group.run(Command::Get { queue: GONE, no_ack: true }), NO_SUCH_QUEUE);

@@ -69,7 +69,14 @@ fn replies() -> Kind {
         A::Rejected(p::Rejected { slots: vec![0, 2, 5, 1], missing: vec![7, 1] }),
         A::Depth(p::Depth { messages: 5, consumers: 1 }),
         A::Refused(2),
-        A::Got(p::Got { seq: 1, redelivered: true, delivery_count: 2, remaining: 3, record: (&b"record"[..]).into() }),
+        A::Got(p::Got {
+            seq: 1,
+            redelivered: true,
+            delivery_count: 2,
+            remaining: 3,
+            ttl_ms: None,
+            record: (&b"record"[..]).into(),
+        }),
         A::Peeked(p::Peeked { records: vec![(&b"record"[..]).into()], next: Some(4), ..Default::default() }),
     ];
     let answers = answers.map(|answer| p::Answer { answer: Some(answer) }).to_vec();

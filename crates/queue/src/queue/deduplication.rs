@@ -1,5 +1,6 @@
 //! The keys by which a queue recognises messages that it has had (ADR 0076).
 
+use capabilities::Capability;
 use types::{MessageRef, Timestamp};
 
 use super::{Queue, Work};
@@ -106,6 +107,28 @@ impl Queue {
             keys.remove_oldest();
         }
         self.lower_due(self.keys_due());
+    }
+
+    /// Forgets all keys.
+    pub(crate) fn forget_keys(&mut self, work: &Work<'_>) {
+        if let Some(keys) = self.keys.take()
+            && keys.duplicates > 0
+            && work.format.has(Capability::WholeCounts)
+        {
+            self.unstored.get_or_insert_default().earlier_duplicates += keys.duplicates;
+        }
+    }
+
+    /// Drops the keys of all messages but the unacknowledged ones, without looking at the others.
+    pub(super) fn keep_keys_of_held(&mut self) {
+        let Some(keys) = self.keys.as_ref().filter(|_| self.has_keys_of_messages()) else { return };
+        let mut kept = Keys { duplicates: keys.duplicates, ..Keys::default() };
+        for [first, second, high, low] in
+            self.unacked_messages().filter_map(|held| keys.by_owner.get(owner(held.message())))
+        {
+            kept.insert((first, second), [high, low]);
+        }
+        self.keys = Some(Box::new(kept));
     }
 
     /// Gives a message's key to its new record.

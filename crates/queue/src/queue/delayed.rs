@@ -109,6 +109,11 @@ impl Delayed {
         Some((at, (row[0], row[1])))
     }
 
+    /// Removes the first message, whenever it is due.
+    pub(crate) fn pop_any(&mut self) -> Option<Taken> {
+        self.pop_due(NEVER).map(|(_, message)| message)
+    }
+
     fn pop_due(&mut self, now: Timestamp) -> Option<(Timestamp, Taken)> {
         if self.next_due() > now {
             return None;

@@ -16,8 +16,17 @@ impl Queue {
     pub(crate) fn due(&mut self, work: &mut Work<'_>, budget: &mut u64) {
         self.tidy_index(work.now);
         self.time_out(work);
-        self.unpark(budget, work);
-        self.expire(budget, work);
+        let allowed = work.budget.min(*budget);
+        let mut left = allowed;
+        self.continue_batches(&mut left, work);
+        self.unpark(&mut left, work);
+        self.expire(&mut left, work);
+        *budget -= allowed - left;
+        work.budget -= allowed - left;
+        if left == 0 && work.format.has(Capability::BoundedCommands) {
+            self.behind.get_or_insert_default();
+        }
+        self.note_progress(work);
         self.retain(budget, work);
         self.keyed_due(budget, work);
         self.drop_old_keys(budget, work.now);
@@ -69,6 +78,9 @@ impl Queue {
 
     /// When something is due next in this queue.
     pub(crate) fn next_due(&self) -> Timestamp {
+        if self.behind.is_some() {
+            return Timestamp(0);
+        }
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
         let retries = self.letters.as_ref().map_or(NEVER, |letters| letters.next_due());
         let expiry = self.all_lanes().map(Lanes::next_expiry).fold(self.retention_due(), Timestamp::min);

@@ -165,6 +165,7 @@ impl Queue {
 
     /// Adds messages whose time to live is zero: those that no consumer takes at once die.
     pub(super) fn pass_through(&mut self, piece: Piece<'_>, work: &mut Work<'_>) {
+        self.catch_up_now(work);
         self.serve(work);
         self.append(piece);
         self.serve(work);

@@ -23,14 +23,20 @@ impl Queue {
             return;
         }
         self.serve(work);
-        while self.is_over() {
+        // Expired messages may still count, and others must not be dropped for them.
+        if self.behind.as_ref().is_some_and(|behind| behind.has_expired) {
+            return;
+        }
+        while work.budget > 0 && self.is_over() {
             let (length, _) = self.length();
             let Queue { lanes, declined, index, letters, counters, config, .. } = self;
             let labelled = index.as_mut().map(|index| &mut index.ready);
             let lanes = labelled.filter(|labelled| labelled.is_dropped_before(lanes)).unwrap_or(lanes);
             let lanes = declined.as_mut().and_then(|declined| declined.first_lanes()).unwrap_or(lanes);
             let excess = config.max_length.map_or(0, |max| lanes.messages().min(length).saturating_sub(max));
-            lanes.take(Side::Lowest, excess.max(1), |portion| {
+            lanes.take(Side::Lowest, excess.clamp(1, work.budget), |portion| {
+                step();
+                work.budget -= portion.count();
                 counters.dropped += portion.count();
                 bury(letters, config, &portion, DeathReason::MaxLength, work);
             });

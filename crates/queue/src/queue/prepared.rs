@@ -3,7 +3,7 @@
 //! A locked delivery stays with its consumer, so an abort changes nothing for a client that is still there. If the consumer
 //! loses it before the decision, the lock keeps the message out of the queue.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
@@ -54,8 +54,11 @@ impl Queue {
             return true;
         }
         self.serve(work);
+        let deduplicates = self.config.deduplication.is_some() && work.format.has(Capability::EqualKeysInCommit);
+        let mut keys = BTreeSet::new();
         for run in runs.iter_mut() {
-            let is_duplicate = run.options.key.is_some_and(|key| self.has_key(key, work.now));
+            let is_repeated = deduplicates && run.options.key.is_some_and(|key| !keys.insert(key.halves()));
+            let is_duplicate = is_repeated || run.options.key.is_some_and(|key| self.has_key(key, work.now));
             run.is_reserved = !is_duplicate && run.options.delay.due(work.now) <= work.now;
             self.add_reserved(run);
         }
@@ -149,7 +152,9 @@ impl Queue {
     pub(crate) fn unacked_messages(&self) -> impl Iterator<Item = &Taken> {
         let held = self.consumers.iter().flat_map(|consumer| consumer.held.iter()).map(|(_, message)| message);
         let locks = self.prepared.iter().flat_map(|prepared| prepared.locks.values());
-        held.chain(locks.flat_map(|lock| &lock.orphans))
+        let batches = self.behind.iter().flat_map(|behind| &behind.batches);
+        let given_up = batches.flat_map(|batch| batch.messages.iter()).map(|(_, message)| message);
+        held.chain(given_up).chain(locks.flat_map(|lock| &lock.orphans))
     }
 
     fn holds_all(&self, consumer: ConsumerKey, range: SeqRange) -> bool {

@@ -10,6 +10,7 @@ use crate::{
     held::{HeldMessages, Taken},
     lanes::{Lanes, Portion, Side},
     live::Releaser,
+    machine::NEVER,
     number,
 };
 
@@ -78,6 +79,9 @@ impl Queue {
     pub(crate) fn get(&mut self, session: SessionId, no_ack: bool, work: &mut Work<'_>) -> Reply {
         self.touch(work.latest);
         self.polled_at = work.now;
+        if self.is_catching_up() {
+            return Reply::Unfinished;
+        }
         if self.is_halted() {
             return Reply::Empty;
         }
@@ -126,7 +130,9 @@ impl Queue {
             self.unacked_bytes += u64::from(message.size);
         }
         let Taken { redelivered, delivery_count, .. } = message;
-        Got { seq, message: message.message(), redelivered, delivery_count, remaining }
+        let expires = message.expires_at != NEVER && message.expires_at > work.now;
+        let ttl_ms = expires.then(|| message.expires_at.0 - work.now.0);
+        Got { seq, message: message.message(), redelivered, delivery_count, remaining, ttl_ms }
     }
 
     fn add_getter(&mut self, session: SessionId) -> u32 {

@@ -78,6 +78,9 @@ impl Queue {
 
     pub(super) fn give_up_range(&mut self, slot: u32, range: SeqRange, verdict: Verdict, work: &mut Work<'_>) {
         self.orphan_locked(slot, range, work);
+        if self.give_up_in_steps(slot, range, verdict, work) {
+            return;
+        }
         if verdict == Verdict::Settle && self.index.is_none() && self.taken_early.is_none() {
             return self.settle_range(slot, range, work);
         }

@@ -225,6 +225,11 @@ impl Reader {
                     let partial = self.queue.as_mut().ok_or("an index without a queue")?;
                     super::index::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
+                super::TAG_REMAINS => super::steps::read_remains(&mut values, &mut self.machine)?,
+                super::TAG_BEHIND | super::TAG_GIVEN_UP => {
+                    let partial = self.queue.as_mut().ok_or("unfinished work without a queue")?;
+                    super::steps::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
+                }
                 super::TAG_FORMAT => self.format(&mut values)?,
                 super::TAG_RARE => self.rare(&mut values)?,
                 TAG_LETTERS => self.letters(&mut values)?,

@@ -43,6 +43,7 @@ pub(crate) fn relocated(machine: &Machine, relocate: Relocate<'_>) -> Vec<(u64, 
     if machine.has(Capability::NamedGroupFormat) {
         segments.item(super::TAG_FORMAT, &[machine.format.number().into()]);
     }
+    super::steps::write_remains(&mut segments, machine);
     for id in &machine.ended {
         segments.item(TAG_ENDED, &[id.0]);
     }
@@ -201,6 +202,7 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
     if let Some(priority) = queue.plain_priority.filter(|_| !queue.is_empty()) {
         segments.item(super::TAG_PLAIN_PRIORITY, &[priority.into()]);
     }
+    super::steps::write(segments, queue);
     let mut before = None;
     for run in queue.stream.iter().flat_map(|stream| stream.runs()) {
         segments.item(TAG_RUN, &legacy_runs::to_values(run, before.replace(run)));

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use capabilities::Capability;
 use types::QueueId;
 
 use super::{Changes, Part, RollbackCause, Settlement, StagedRun, TransactionHeader};
@@ -27,6 +28,9 @@ pub(super) fn apply(
     }
     let mut batch: Arc<[StagedRun]> = Arc::default();
     for (queue, mut runs) in runs_by_queue(scope, &changes.enqueue) {
+        if machine.has(Capability::EqualKeysInCommit) {
+            runs = runs.into_iter().flat_map(split_duplicates).collect();
+        }
         if let Err(cause) = reserve(machine, queue, &mut runs, out) {
             if machine.has_ended(queue) && changes.required.binary_search(&queue).is_err() {
                 continue;
@@ -86,6 +90,16 @@ fn runs_by_queue(scope: &Scope, enqueue: &Enqueue) -> BTreeMap<QueueId, Vec<Stag
         }
     }
     by_queue
+}
+
+/// Parts the first message of a run with a key from the others, which need no room where they are duplicates.
+fn split_duplicates(mut run: StagedRun) -> impl Iterator<Item = StagedRun> {
+    let mut rest = None;
+    if run.options.key.is_some() && run.sizes.len() > 1 {
+        rest = Some(StagedRun { first_slot: run.first_slot + 1, sizes: run.sizes[1..].into(), ..run });
+        run.sizes = run.sizes[..1].into();
+    }
+    std::iter::once(run).chain(rest)
 }
 
 fn part_mut<'a>(machine: &'a mut Machine, queue: QueueId, header: &Arc<TransactionHeader>) -> &'a mut Part {

@@ -813,6 +813,7 @@ impl Model {
             | Command::AdoptFormat(_)
             | Command::Resume
             | Command::DoubtClock { .. }
+            | Command::ForgetKeys { .. }
             | Command::NodeLoss => {
                 unreachable!("tests/lost.rs tests these")
             }
@@ -1000,6 +1001,7 @@ impl Model {
             }
             let message = queue.ready.remove(0);
             let remaining = queue.ready.len() as u64;
+            let ttl_ms = (message.expires_at != u64::MAX).then(|| message.expires_at - now);
             let key = ConsumerKey { session, number: ConsumerKey::GET };
             if queue.find(key).is_none() {
                 queue.consumers.push(Consumer::new(key, ConsumerOptions::default(), false));
@@ -1012,7 +1014,7 @@ impl Model {
                 consumer.held.push((seq, message));
             }
             let Delivered { message, redelivered, delivery_count, .. } = delivered(&message);
-            Reply::Got(Got { seq, message, redelivered, delivery_count, remaining })
+            Reply::Got(Got { seq, message, redelivered, delivery_count, remaining, ttl_ms })
         })
     }
 
