@@ -286,6 +286,10 @@ impl Groups for BuggyGroups {
         self.replication.read_message(group, message)
     }
 
+    fn sizes(&self, group: GroupId, after: Option<QueueId>) -> Vec<replication::QueueSize> {
+        self.replication.sizes(group, after)
+    }
+
     fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {
         self.replication.stored_bytes(group, after)
     }

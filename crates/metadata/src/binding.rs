@@ -64,54 +64,25 @@ pub(crate) struct BindingKey {
     pub(crate) arguments: Bytes,
 }
 
+impl BindingKey {
+    /// Returns the key before all others between a source and a destination.
+    pub(crate) fn first(source: ShortStr, destination: Destination) -> Self {
+        BindingKey { source, destination, routing_key: ShortStr::EMPTY, arguments: Bytes::new() }
+    }
+}
+
 /// A position among the bindings that lead to one destination. It stays valid when bindings change.
 #[derive(Clone, Debug)]
-pub struct BindingCursor(pub(crate) ReverseKey);
+pub struct BindingCursor(pub(crate) BindingKey);
 
 impl BindingCursor {
     /// Returns the position before all bindings to a destination.
     pub fn first(destination: Destination) -> Self {
-        BindingCursor(ReverseKey {
-            destination,
-            source: ShortStr::EMPTY,
-            routing_key: ShortStr::EMPTY,
-            arguments: Bytes::new(),
-        })
+        BindingCursor(BindingKey::first(ShortStr::EMPTY, destination))
     }
 
     /// Returns the position of a binding.
     pub fn at(binding: &Binding) -> Self {
-        BindingCursor(binding.key().reversed())
-    }
-}
-
-/// A [`BindingKey`] ordered by destination, so that the bindings that lead to a queue or exchange are neighbours.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ReverseKey {
-    pub(crate) destination: Destination,
-    pub(crate) source: ShortStr,
-    pub(crate) routing_key: ShortStr,
-    pub(crate) arguments: Bytes,
-}
-
-impl BindingKey {
-    pub(crate) fn reversed(&self) -> ReverseKey {
-        ReverseKey {
-            destination: self.destination.clone(),
-            source: self.source.clone(),
-            routing_key: self.routing_key.clone(),
-            arguments: self.arguments.clone(),
-        }
-    }
-}
-
-impl ReverseKey {
-    pub(crate) fn forward(&self) -> BindingKey {
-        BindingKey {
-            source: self.source.clone(),
-            destination: self.destination.clone(),
-            routing_key: self.routing_key.clone(),
-            arguments: self.arguments.clone(),
-        }
+        BindingCursor(binding.key())
     }
 }

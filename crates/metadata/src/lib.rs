@@ -66,8 +66,8 @@ pub use event::Event;
 pub use exchange::{Exchange, ExchangeKind};
 pub use limits::{ClusterLimit, UserLimit, UserLimits, VhostLimit, VhostLimits};
 pub use machine::{
-    ChangedPolicy, Counts, Created, Creator, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed, Record,
-    RestoreError, TopicPermissionsRef,
+    ChangedPolicy, Counts, Created, Creator, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed,
+    Progress, Record, RestoreError, TopicPermissionsRef,
 };
 pub use moves::{Attempt, MoveCommand, Moves, Phase, WantedMove};
 pub use no_effect::POLICY_KEYS_WITHOUT_EFFECT;

@@ -6,16 +6,14 @@ use std::{
 };
 
 use capabilities::Level;
-use types::{FieldTable, GroupId, QueueId, ShortStr, Timestamp};
+use types::{GroupId, QueueId, ShortStr, Timestamp};
 
 use crate::{
     AppliedPolicies, Cluster, Command, ConnectionId, DeclareQueue, Event, Exchange, Home, Permissions, Queue, Refusal,
-    Reply, TopicPermissions, User, Vhost, Zones,
-    binding::{BindingKey, ReverseKey},
-    commands,
-    policy::Policies,
+    Reply, TopicPermissions, User, Vhost, Zones, commands, policy::Policies,
 };
 
+mod bindings;
 mod check;
 mod digest;
 mod limits;
@@ -25,6 +23,7 @@ mod preview;
 mod quotas;
 mod read;
 mod restore;
+mod steps;
 mod topic_permissions;
 mod write;
 
@@ -34,6 +33,7 @@ pub use preview::{ChangedPolicy, PolicyPreview, Previewed};
 pub use quotas::{Created, Creator};
 pub use read::Counts;
 pub use restore::{Record, RestoreError};
+pub use steps::Progress;
 pub use topic_permissions::TopicPermissionsRef;
 
 /// All metadata of a cluster, as one value.
@@ -67,6 +67,8 @@ pub struct Machine {
     /// Index of the exclusive queues among `queues`.
     by_owner: BTreeSet<(ConnectionId, QueueId)>,
     creators: quotas::Creators,
+    /// The queues that a changed policy has not reached yet. `None` between commands.
+    policy_walk: Option<policies::QueueWalk>,
 }
 
 /// A vhost and everything in it.
@@ -75,9 +77,7 @@ struct VhostState {
     vhost: Vhost,
     exchanges: BTreeMap<ShortStr, Exchange>,
     queues: BTreeMap<ShortStr, QueueId>,
-    bindings: BTreeMap<BindingKey, FieldTable>,
-    /// Index of `bindings`.
-    reverse: BTreeSet<ReverseKey>,
+    bindings: bindings::Bindings,
     /// user -> exchange -> permissions
     topic_permissions: BTreeMap<ShortStr, BTreeMap<ShortStr, TopicPermissions>>,
     /// component -> name -> JSON
@@ -99,6 +99,13 @@ impl Machine {
     ///
     /// A refused command changes nothing and has no events. `now` is the leader's time, the same on every replica.
     pub fn apply(&mut self, command: &Command, now: Timestamp) -> (Reply, Vec<Event>) {
+        let (reply, mut events) = self.begin(command, now);
+        self.finish_policy_change(&mut events);
+        (reply, events)
+    }
+
+    /// Applies a command, but a policy only to the first queues.
+    fn begin(&mut self, command: &Command, now: Timestamp) -> (Reply, Vec<Event>) {
         let mut events = Vec::new();
         let reply = match command {
             Command::Bootstrap(c) => Ok(commands::bootstrap::apply(self, c, now, &mut events)),

@@ -25,6 +25,17 @@ pub enum AckOrder {
     MayOvertake,
 }
 
+/// What a queue takes on one replica. Unit: bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueSize {
+    /// The queue.
+    pub queue: QueueId,
+    /// What counts against quotas.
+    pub stored: queue::StoredParts,
+    /// Its [memory](queue::Machine::memory).
+    pub memory: u64,
+}
+
 /// Takes commands for the queues of a group, on whichever node the group's leader is.
 ///
 /// The default methods are for test doubles without terms, moves or streams, and are wrong for a real cluster. An implementation
@@ -160,6 +171,12 @@ pub trait Groups: Send + Sync + 'static {
     /// Returns none after the last.
     fn stored_bytes(&self, _group: GroupId, _after: Option<QueueId>) -> Vec<(QueueId, u64)> {
         Vec::new()
+    }
+
+    /// Does as [`Groups::stored_bytes`], with the parts of each size and the memory of each queue.
+    fn sizes(&self, group: GroupId, after: Option<QueueId>) -> Vec<QueueSize> {
+        let size = |(queue, bytes)| QueueSize { queue, stored: [bytes, 0, 0, 0, 0], memory: 0 };
+        self.stored_bytes(group, after).into_iter().map(size).collect()
     }
 
     /// Waits until a stream has messages at that place, however long that takes, and returns some. Cancel safe.

@@ -52,8 +52,21 @@ impl Urgency {
 
 /// A deterministic machine, together with the code that acts on its effects while this node leads.
 pub trait Machine: Send + 'static {
-    /// Applies one batch.
+    /// Applies one batch, or begins to.
     fn apply(&mut self, at: EntryAt, batch: &Batch);
+
+    /// Returns whether the last batch is unfinished.
+    fn has_steps(&self) -> bool {
+        false
+    }
+
+    /// Continues the unfinished batch.
+    fn step(&mut self) {}
+
+    /// Names the work of the last call of [`Machine::apply`] or [`Machine::step`], for the log.
+    fn describe_work(&self, _batch: &Batch) -> String {
+        "an entry".to_owned()
+    }
 
     /// Called when this node begins to lead: everything of earlier terms is applied.
     fn lead(&mut self, term: u64);
@@ -75,6 +88,11 @@ pub trait Machine: Send + 'static {
     fn freeze(&self) -> Frozen {
         let segments = self.snapshot();
         Box::new(move || Encoded { segments, notes: Bytes::new() })
+    }
+
+    /// Returns a notification if the frozen state is the machine's own, which must not change until it is encoded.
+    fn being_encoded(&self) -> Option<Arc<Notify>> {
+        None
     }
 
     /// Called after [`Machine::restore`] with the [`Encoded::notes`] of the checkpoint. They are empty for a snapshot of

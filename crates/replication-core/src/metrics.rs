@@ -34,6 +34,8 @@ const WITHOUT_MAJORITY: &str = "quorate_replication_groups_without_majority";
 const NODE_UP: &str = "quorate_replication_node_up";
 const CLOCK_OFF: &str = "quorate_replication_clock_off_ms";
 const CPU_ALLOWANCE: &str = "quorate_replication_timeout_extension_ms";
+const LONGEST_WORK: &str = "quorate_replication_longest_work_seconds";
+const CHECKPOINT: &str = "quorate_replication_checkpoint_bytes";
 const CACHE: &str = "quorate_replication_cache_bytes";
 const CACHE_BUDGET: &str = "quorate_replication_cache_budget_bytes";
 
@@ -46,6 +48,13 @@ pub const METRICS: &[Metric] = &[
         Unit::Count,
         "Messages that this node, as leader of their queue, sent to consumers on any node",
     ),
+    Metric::gauge(
+        LONGEST_WORK,
+        Unit::Seconds,
+        "Longest time for which one entry held a Raft thread in the last minute or two",
+    )
+    .by(&["thread"]),
+    Metric::gauge(CHECKPOINT, Unit::Bytes, "Size of the last checkpoint of a Raft group on this node").by(&["group"]),
     Metric::counter(ELECTIONS, Unit::Count, "Number of times this node became the leader of a group"),
     Metric::counter(
         SNAPSHOTS,
@@ -192,6 +201,15 @@ pub fn move_aborted() {
 /// Counts the bytes that a move has copied.
 pub fn move_copied(bytes: usize) {
     counter!(MOVE_COPIED).increment(u64::try_from(bytes).unwrap_or(u64::MAX));
+}
+
+pub(crate) fn longest_work(thread: &str, taken: Duration) {
+    gauge!(LONGEST_WORK, "thread" => thread.to_owned()).set(taken);
+}
+
+#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "a gauge is a float")]
+pub(crate) fn checkpoint_size(group: types::GroupId, bytes: u64) {
+    gauge!(CHECKPOINT, "group" => group.0.to_string()).set(bytes as f64);
 }
 
 pub(crate) fn leadership() {

@@ -14,6 +14,7 @@ pub mod latency;
 pub(crate) mod lease;
 pub(crate) mod log_size;
 pub mod log_store;
+pub(crate) mod long_work;
 pub(crate) mod network;
 pub(crate) mod reconfigure;
 pub mod retained_vote;

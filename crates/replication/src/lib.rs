@@ -25,7 +25,8 @@ pub use api::PeerAnswer;
 pub use api::{
     ASK_BYTES_MAX, AckOrder, AlarmKind, Answer, AppliedChange, AskError, BoxFuture, ChunkReplies, Counts,
     DeadLetterBatch, DeliveredRecord, Groups, Metadata, MetadataObserver, MetadataUnavailable, Pace, PeekedRecords,
-    PeerAsk, RequestHandler, RequestHandlers, SessionDelivery, Sessions, StoredEntries, StreamBatches, StreamPage,
+    PeerAsk, QueueSize, RequestHandler, RequestHandlers, SessionDelivery, Sessions, StoredEntries, StreamBatches,
+    StreamPage,
 };
 pub use clock::Clock;
 #[expect(deprecated, reason = "a released path")]

@@ -89,9 +89,7 @@ impl Machine {
             let has_history = |id| self.queues.get(&id).is_some_and(|queue| queue.is_history && queue.name == *name);
             hold(exchange.history.is_none_or(has_history), "an exchange's history is not there")?;
         }
-        hold(state.bindings.len() == state.reverse.len(), "a binding is not indexed by its destination")?;
-        for key in state.bindings.keys() {
-            hold(state.reverse.contains(&key.reversed()), "a binding is not indexed by its destination")?;
+        for key in state.bindings.iter().map(|row| &row.key) {
             hold(state.exchanges.contains_key(&key.source), "a binding has no source")?;
             let destination_is_there = match &key.destination {
                 Destination::Queue(id) => self.queues.get(id).is_some_and(|queue| queue.vhost == state.vhost.name),

@@ -4,11 +4,11 @@
 //! A policy that changes is matched once with each name of its vhost that begins with its pattern's literal prefix.
 //! Other policies are tried only for the names that it applied to and no longer wins.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
 use types::{FieldTable, FieldValue, QueueId, ShortStr};
 
-use super::{Machine, VhostState, with_prefix};
+use super::{Machine, VhostState, steps::STEP_OBJECTS, with_prefix};
 use crate::{
     AppliedPolicies, Change, DeclareQueue, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, QueueType,
     Refusal, Reply, Resource,
@@ -18,10 +18,21 @@ use crate::{
 };
 
 /// A policy that is created, replaced or deleted (`new` is `None`).
+#[derive(Clone, Debug, PartialEq)]
 struct PolicyChange {
     name: ShortStr,
     operator: bool,
     new: Option<Arc<Policy>>,
+}
+
+/// The queues that a changed policy has yet to be matched with.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct QueueWalk {
+    vhost: ShortStr,
+    change: PolicyChange,
+    prefix: Vec<u8>,
+    /// The first name that is left.
+    from: Vec<u8>,
 }
 
 impl Machine {
@@ -136,11 +147,13 @@ impl Machine {
 
     /// Adds or replaces a policy of a vhost that exists.
     pub(crate) fn put_policy(&mut self, mut policy: Policy, operator: bool, events: &mut Vec<Event>) {
+        self.finish_policy_change(events);
         let state = self.vhosts.get_mut(&policy.vhost).expect("the vhost was looked up");
         policy.vhost = state.vhost.name.clone();
         let new = Arc::new(policy);
         let change = PolicyChange { name: new.name.clone(), operator, new: Some(new) };
-        state.change_policy(&change, &self.queues, events);
+        self.policy_walk = Some(state.change_policy(change, events));
+        self.continue_policy_change(events);
     }
 
     pub(crate) fn remove_policy(
@@ -153,8 +166,22 @@ impl Machine {
         let Some(state) = self.vhosts.get_mut(vhost) else { return false };
         let Some(gone) = state.policies.of(operator).get(name) else { return false };
         let change = PolicyChange { name: gone.name.clone(), operator, new: None };
-        state.change_policy(&change, &self.queues, events);
+        self.policy_walk = Some(state.change_policy(change, events));
+        self.continue_policy_change(events);
         true
+    }
+
+    /// Matches a changed policy with the next queues.
+    pub(super) fn continue_policy_change(&mut self, events: &mut Vec<Event>) {
+        let Some(walk) = self.policy_walk.take() else { return };
+        let state = self.vhosts.get_mut(&walk.vhost).expect("no command comes between the steps");
+        self.policy_walk = state.change_queues(&walk, &self.queues, events).map(|from| QueueWalk { from, ..walk });
+    }
+
+    pub(super) fn finish_policy_change(&mut self, events: &mut Vec<Event>) {
+        while self.policy_walk.is_some() {
+            self.continue_policy_change(events);
+        }
     }
 }
 
@@ -176,14 +203,15 @@ impl VhostState {
         settings
     }
 
-    fn change_policy(&mut self, change: &PolicyChange, queues: &BTreeMap<QueueId, Queue>, events: &mut Vec<Event>) {
+    fn change_policy(&mut self, change: PolicyChange, events: &mut Vec<Event>) -> QueueWalk {
         let old = self.policies.set(change.operator, &change.name, change.new.clone());
         let prefixes = old.iter().chain(&change.new).map(|policy| policy.pattern.prefix());
         let prefix = prefixes.reduce(common_prefix).unwrap_or_default();
         let (vhost, name) = (self.vhost.name.clone(), change.name.clone());
         events.push(Event::PolicyChanged { vhost, name, operator: change.operator });
-        self.change_exchanges(change, prefix, events);
-        self.change_queues(change, prefix, queues, events);
+        self.change_exchanges(&change, prefix, events);
+        let prefix = prefix.to_vec();
+        QueueWalk { vhost: self.vhost.name.clone(), change, from: prefix.clone(), prefix }
     }
 
     fn change_exchanges(&mut self, change: &PolicyChange, prefix: &[u8], events: &mut Vec<Event>) {
@@ -203,14 +231,16 @@ impl VhostState {
         }
     }
 
+    /// Does one step of a walk. Returns the name at which the next begins, if any.
     fn change_queues(
         &mut self,
-        change: &PolicyChange,
-        prefix: &[u8],
+        QueueWalk { change, prefix, from, .. }: &QueueWalk,
         queues: &BTreeMap<QueueId, Queue>,
         events: &mut Vec<Event>,
-    ) {
-        for (name, id) in with_prefix(&self.queues, prefix) {
+    ) -> Option<Vec<u8>> {
+        let left = self.queues.range::<[u8], _>((Bound::Included(&from[..]), Bound::Unbounded));
+        let mut left = left.take_while(|(name, _)| name.as_bytes().starts_with(prefix));
+        for (name, id) in left.by_ref().take(STEP_OBJECTS) {
             let queue = queues.get(id).expect("a name of a queue has a queue");
             let subject = queue.subject();
             let before = self.queue_policies.get(id);
@@ -225,6 +255,7 @@ impl VhostState {
                 events.push(Event::QueueSettingsChanged { queue: *id, group: queue.group });
             }
         }
+        left.next().map(|(name, _)| name.as_bytes().to_vec())
     }
 }
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use capabilities::Capability;
 use types::{ShortStr, Timestamp};
 
-use super::Machine;
+use super::{Machine, bindings::Row};
 use crate::{
     Binding, Command, ConnectionId, Event, LimitReached, Measure, Quota, Quotas, Refusal, Reply, Target, Tenant,
-    binding::BindingKey, commands::put_vhost::PREDECLARED,
+    commands::put_vhost::PREDECLARED,
 };
 
 /// The client that has created an exchange or a binding.
@@ -39,75 +39,43 @@ pub enum Created {
     Binding(Binding),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Key {
-    Exchange(ShortStr, ShortStr),
-    Binding(ShortStr, BindingKey),
-}
-
-/// The objects that have a creator, and their numbers.
+/// The creators of exchanges, and the number of objects of each creator. A binding has its creator with it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Creators {
-    objects: BTreeMap<Key, (Created, Creator)>,
+    /// By vhost and name.
+    of_exchanges: BTreeMap<(ShortStr, ShortStr), Creator>,
     by_user: BTreeMap<(Measure, ShortStr), u64>,
     by_connection: BTreeMap<(Measure, ConnectionId), u64>,
 }
 
-impl Created {
-    fn key(&self) -> Key {
-        match self {
-            Created::Exchange { vhost, name } => Key::Exchange(vhost.clone(), name.clone()),
-            Created::Binding(binding) => Key::Binding(binding.vhost.clone(), binding.key()),
-        }
-    }
-
-    fn measure(&self) -> Measure {
-        match self {
-            Created::Exchange { .. } => Measure::Exchanges,
-            Created::Binding(_) => Measure::Bindings,
-        }
-    }
-}
-
 impl Creators {
-    pub(super) fn iter(&self) -> impl Iterator<Item = &(Created, Creator)> {
-        self.objects.values()
-    }
-
-    /// Forgets the objects that a command has deleted.
+    /// Forgets the exchanges that a command has deleted.
     pub(super) fn follow(&mut self, events: &[Event]) {
-        if self.objects.is_empty() {
-            return;
-        }
         for event in events {
-            match event {
-                Event::ExchangeDeleted { vhost, name } => _ = self.remove(&Key::Exchange(vhost.clone(), name.clone())),
-                Event::Unbound(binding) => _ = self.remove_binding(binding),
-                _ => {}
+            if let Event::ExchangeDeleted { vhost, name } = event
+                && let Some(creator) = self.of_exchanges.remove(&(vhost.clone(), name.clone()))
+            {
+                self.uncount(Measure::Exchanges, &creator);
             }
         }
     }
 
-    pub(super) fn remove_binding(&mut self, binding: &Binding) -> Option<Creator> {
-        self.remove(&Key::Binding(binding.vhost.clone(), binding.key()))
+    /// Counts an object. Returns its creator with a name that all objects of that user share.
+    fn count(&mut self, measure: Measure, creator: &Creator) -> Creator {
+        let entry = self.by_user.entry((measure, creator.user.compact()));
+        let user = entry.key().1.clone();
+        *entry.or_default() += 1;
+        if let Some(connection) = creator.connection {
+            *self.by_connection.entry((measure, connection)).or_default() += 1;
+        }
+        Creator { user, connection: creator.connection }
     }
 
-    fn insert(&mut self, object: Created, creator: Creator) {
-        self.remove(&object.key());
-        *self.by_user.entry((object.measure(), creator.user.clone())).or_default() += 1;
+    pub(super) fn uncount(&mut self, measure: Measure, creator: &Creator) {
+        decrement(&mut self.by_user, &(measure, creator.user.clone()));
         if let Some(connection) = creator.connection {
-            *self.by_connection.entry((object.measure(), connection)).or_default() += 1;
+            decrement(&mut self.by_connection, &(measure, connection));
         }
-        self.objects.insert(object.key(), (object, creator));
-    }
-
-    fn remove(&mut self, key: &Key) -> Option<Creator> {
-        let (object, creator) = self.objects.remove(key)?;
-        decrement(&mut self.by_user, &(object.measure(), creator.user.clone()));
-        if let Some(connection) = creator.connection {
-            decrement(&mut self.by_connection, &(object.measure(), connection));
-        }
-        Some(creator)
     }
 }
 
@@ -183,8 +151,19 @@ impl Machine {
 
     /// Returns the creator of a binding, if that was recorded.
     pub fn creator_of(&self, binding: &Binding) -> Option<&Creator> {
-        let (_, creator) = self.creators.objects.get(&Key::Binding(binding.vhost.clone(), binding.key()))?;
-        Some(creator)
+        self.vhosts.get(&binding.vhost)?.bindings.get(&binding.key())?.creator.as_ref()
+    }
+
+    /// Returns the objects that have a creator: exchanges first, and by vhost.
+    pub(super) fn all_created(&self) -> impl Iterator<Item = (Created, &Creator)> {
+        let exchanges =
+            self.creators.of_exchanges.iter().map(|((vhost, name), creator)| {
+                (Created::Exchange { vhost: vhost.clone(), name: name.clone() }, creator)
+            });
+        let rows = self.vhosts.iter().flat_map(|(vhost, state)| state.bindings.iter().map(move |row| (vhost, row)));
+        exchanges.chain(rows.filter_map(|(vhost, row)| {
+            row.creator.as_ref().map(|creator| (Created::Binding(row.view().to_binding(vhost)), creator))
+        }))
     }
 
     /// Returns whether a command subscribes to a topic with a queue that does not show whose it is.
@@ -233,18 +212,21 @@ impl Machine {
     /// Notes the creator of an object. Returns `None` if the object does not exist.
     pub(super) fn note_creator(&mut self, object: Created, creator: &Creator) -> Option<()> {
         // The stored names are used, since the given ones may be slices of a snapshot.
-        let object = match object {
+        let (measure, replaced) = match object {
             Created::Exchange { vhost, name } => {
                 let exchange = self.exchange(vhost.as_bytes(), name.as_bytes())?;
-                Created::Exchange { vhost: exchange.vhost.clone(), name: exchange.name.clone() }
+                let key = (exchange.vhost.clone(), exchange.name.clone());
+                let creator = self.creators.count(Measure::Exchanges, creator);
+                (Measure::Exchanges, self.creators.of_exchanges.insert(key, creator))
             }
             Created::Binding(binding) => {
-                let state = self.vhosts.get(&binding.vhost)?;
-                state.bindings.get(&binding.key())?;
-                Created::Binding(state.own(binding))
+                let bindings = &mut self.vhosts.get_mut(&binding.vhost)?.bindings;
+                let row = bindings.get(&binding.key())?.clone();
+                bindings.put(Row { creator: Some(self.creators.count(Measure::Bindings, creator)), ..row });
+                (Measure::Bindings, row.creator)
             }
         };
-        self.creators.insert(object, Creator { user: creator.user.compact(), connection: creator.connection });
+        replaced.iter().for_each(|creator| self.creators.uncount(measure, creator));
         Some(())
     }
 

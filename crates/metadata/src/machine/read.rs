@@ -2,14 +2,12 @@
 
 use std::ops::Bound;
 
-use bytes::Bytes;
-use types::{FieldTable, GroupId, QueueId, ShortStr};
+use types::{GroupId, QueueId, ShortStr};
 
-use super::{Machine, VhostState};
+use super::{Machine, bindings::Row};
 use crate::{
     BindingCursor, BindingRef, Cluster, ConnectionId, Destination, Exchange, Home, Permissions, Queue, Refusal,
     Resource, User, Vhost, Zones,
-    binding::{BindingKey, ReverseKey},
 };
 
 /// How many things of each kind the machine holds.
@@ -180,12 +178,12 @@ impl Machine {
 
     /// Returns the bindings of a vhost, by source, without those of the default exchange.
     pub fn bindings(&self, vhost: &[u8]) -> impl Iterator<Item = BindingRef<'_>> {
-        self.vhosts.get(vhost).into_iter().flat_map(|state| state.bindings.iter()).map(view)
+        self.vhosts.get(vhost).into_iter().flat_map(|state| state.bindings.iter()).map(Row::view)
     }
 
     /// Returns the bindings that start from an exchange; those that lead to queues come first.
     pub fn bindings_from(&self, vhost: &[u8], source: &ShortStr) -> impl Iterator<Item = BindingRef<'_>> {
-        self.vhosts.get(vhost).into_iter().flat_map(move |state| state.from(source)).map(view)
+        self.vhosts.get(vhost).into_iter().flat_map(move |state| state.bindings.from(source)).map(Row::view)
     }
 
     /// Returns the bindings that start from an exchange and lead to one queue or exchange, by routing key.
@@ -195,64 +193,20 @@ impl Machine {
         source: &ShortStr,
         destination: &Destination,
     ) -> impl Iterator<Item = BindingRef<'_>> {
-        self.vhosts.get(vhost).into_iter().flat_map(move |state| state.between(source, destination)).map(view)
+        self.vhosts
+            .get(vhost)
+            .into_iter()
+            .flat_map(move |state| state.bindings.between(source, destination))
+            .map(Row::view)
     }
 
     /// Returns the bindings that lead to a queue or an exchange, by source, without those of the default exchange.
     pub fn bindings_to(&self, vhost: &[u8], destination: &Destination) -> impl Iterator<Item = BindingRef<'_>> {
-        self.vhosts.get(vhost).into_iter().flat_map(move |state| {
-            state.to(destination).filter_map(move |key| state.bindings.get_key_value(&key.forward())).map(view)
-        })
+        self.vhosts.get(vhost).into_iter().flat_map(move |state| state.bindings.to(destination)).map(Row::view)
     }
 
     /// Returns the bindings to the cursor's destination, from the cursor on.
     pub fn bindings_at(&self, vhost: &[u8], cursor: &BindingCursor) -> impl Iterator<Item = BindingRef<'_>> {
-        self.vhosts.get(vhost).into_iter().flat_map(move |state| {
-            state.to_from(cursor.clone()).filter_map(move |key| state.bindings.get_key_value(&key.forward())).map(view)
-        })
+        self.vhosts.get(vhost).into_iter().flat_map(move |state| state.bindings.at(cursor.clone())).map(Row::view)
     }
-}
-
-impl VhostState {
-    pub(super) fn from(&self, source: &ShortStr) -> impl Iterator<Item = (&BindingKey, &FieldTable)> + use<'_> {
-        let first = BindingKey {
-            source: source.clone(),
-            destination: Destination::Queue(QueueId(0)),
-            routing_key: ShortStr::EMPTY,
-            arguments: Bytes::new(),
-        };
-        let source = source.clone();
-        self.bindings.range((Bound::Included(first), Bound::Unbounded)).take_while(move |(key, _)| key.source == source)
-    }
-
-    fn between(
-        &self,
-        source: &ShortStr,
-        destination: &Destination,
-    ) -> impl Iterator<Item = (&BindingKey, &FieldTable)> + use<'_> {
-        let first = BindingKey {
-            source: source.clone(),
-            destination: destination.clone(),
-            routing_key: ShortStr::EMPTY,
-            arguments: Bytes::new(),
-        };
-        let (source, destination) = (source.clone(), destination.clone());
-        let all = self.bindings.range((Bound::Included(first), Bound::Unbounded));
-        all.take_while(move |(key, _)| key.source == source && key.destination == destination)
-    }
-
-    pub(super) fn to(&self, destination: &Destination) -> impl Iterator<Item = &ReverseKey> + use<'_> {
-        self.to_from(BindingCursor::first(destination.clone()))
-    }
-
-    fn to_from(&self, BindingCursor(first): BindingCursor) -> impl Iterator<Item = &ReverseKey> + use<'_> {
-        let destination = first.destination.clone();
-        self.reverse
-            .range((Bound::Included(first), Bound::Unbounded))
-            .take_while(move |key| key.destination == destination)
-    }
-}
-
-fn view<'a>((key, arguments): (&'a BindingKey, &'a FieldTable)) -> BindingRef<'a> {
-    BindingRef { source: &key.source, destination: &key.destination, routing_key: &key.routing_key, arguments }
 }

@@ -123,7 +123,7 @@ impl Machine {
             .chain(exchanges.map(|exchange| Record::Exchange(Exchange { history: None, ..exchange.clone() })))
             .chain(self.queues.values().map(|queue| Record::Queue(legacy::stored(self, queue.clone()))))
             .chain(self.vhosts.values().flat_map(VhostState::binding_records))
-            .chain(self.creators.iter().cloned().map(|(object, creator)| Record::Creator(object, creator)))
+            .chain(self.all_created().map(|(object, creator)| Record::Creator(object, creator.clone())))
             .chain((self.moves != crate::Moves::default()).then(|| Record::Moves(self.moves.clone())))
     }
 
@@ -283,14 +283,6 @@ impl Machine {
 
 impl VhostState {
     fn binding_records(&self) -> impl Iterator<Item = Record> {
-        self.bindings.iter().map(|(key, arguments)| {
-            Record::Binding(Binding {
-                vhost: self.vhost.name.clone(),
-                source: key.source.clone(),
-                destination: key.destination.clone(),
-                routing_key: key.routing_key.clone(),
-                arguments: arguments.clone(),
-            })
-        })
+        self.bindings.iter().map(|row| Record::Binding(row.view().to_binding(&self.vhost.name)))
     }
 }

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use types::{GroupId, QueueId, ShortStr};
 
-use super::{Machine, VhostState};
+use super::{Creator, Machine, VhostState, bindings::Row, quotas::Creators};
 use crate::{
-    Binding, Destination, Event, Exchange, Home, Permissions, Queue, User, Vhost,
-    binding::{BindingKey, BindingRef},
-    canonical, compact,
+    Binding, Destination, Event, Exchange, Home, Permissions, Queue, User, Vhost, binding::BindingKey, canonical,
+    compact,
 };
 
 impl Machine {
@@ -120,7 +119,7 @@ impl Machine {
     /// Deletes an exchange, its bindings, and the auto-delete exchanges that thereby lose their last binding.
     pub(crate) fn remove_exchange(&mut self, vhost: &ShortStr, name: &ShortStr, events: &mut Vec<Event>) {
         if let Some(state) = self.vhosts.get_mut(vhost) {
-            let histories = state.remove_exchanges(vec![name.clone()], events);
+            let histories = state.remove_exchanges(vec![name.clone()], &mut self.creators, events);
             self.remove_histories(histories);
         }
     }
@@ -171,8 +170,8 @@ impl Machine {
     pub(crate) fn remove_queue(&mut self, id: QueueId, events: &mut Vec<Event>) -> Option<(QueueId, GroupId)> {
         let vhost = self.queues.get(&id).filter(|queue| !queue.is_history)?.vhost.clone();
         let state = self.vhosts.get_mut(&vhost).expect("a queue's vhost is there");
-        let orphans = state.unbind_to(&Destination::Queue(id), events);
-        let histories = state.remove_exchanges(orphans, events);
+        let orphans = state.unbind_to(&Destination::Queue(id), &mut self.creators, events);
+        let histories = state.remove_exchanges(orphans, &mut self.creators, events);
         self.remove_histories(histories);
         let queue = self.take_queue(id, events)?;
         Some((queue.id, queue.group))
@@ -182,17 +181,16 @@ impl Machine {
     pub(crate) fn replace_queue(&mut self, id: QueueId, successor: Queue, events: &mut Vec<Event>) {
         let state = self.vhosts.get_mut(&successor.vhost).expect("a queue's vhost is there");
         let old = Destination::Queue(id);
-        let keys: Vec<_> = state.to(&old).map(|key| key.forward()).collect();
+        let keys: Vec<_> = state.bindings.to(&old).map(|row| row.key.clone()).collect();
         let mut bindings = Vec::with_capacity(keys.len());
         for key in &keys {
-            bindings.extend(state.unbind(key, events));
+            bindings.extend(state.unbind(key, &mut self.creators, events));
         }
         self.take_queue(id, events);
         let new = Destination::Queue(successor.id);
         let vhost = successor.vhost.clone();
         self.insert_queue(successor, events);
-        for binding in bindings {
-            let creator = self.creators.remove_binding(&binding);
+        for (binding, creator) in bindings {
             let binding = Binding { destination: new.clone(), ..binding };
             self.insert_binding(&vhost, binding.clone(), events);
             if let Some(creator) = creator {
@@ -206,11 +204,10 @@ impl Machine {
         let state = self.vhosts.get_mut(vhost).expect("the vhost was looked up");
         let binding = state.own(binding);
         let key = binding.key();
-        if state.bindings.contains_key(&key) {
+        if state.bindings.get(&key).is_some() {
             return false;
         }
-        state.reverse.insert(key.reversed());
-        state.bindings.insert(key, binding.arguments.clone());
+        state.bindings.put(Row { key, arguments: binding.arguments.clone(), creator: None });
         events.push(Event::Bound(binding));
         true
     }
@@ -218,18 +215,18 @@ impl Machine {
     /// Deletes a binding; and the exchange that it started from, if that is auto-delete and this was its last binding.
     pub(crate) fn remove_binding(&mut self, vhost: &ShortStr, key: &BindingKey, events: &mut Vec<Event>) -> bool {
         let Some(state) = self.vhosts.get_mut(vhost) else { return false };
-        if state.unbind(key, events).is_none() {
+        if state.unbind(key, &mut self.creators, events).is_none() {
             return false;
         }
         if state.is_orphan(&key.source) {
-            let histories = state.remove_exchanges(vec![key.source.clone()], events);
+            let histories = state.remove_exchanges(vec![key.source.clone()], &mut self.creators, events);
             self.remove_histories(histories);
         }
         true
     }
 
     pub(crate) fn has_binding(&self, vhost: &ShortStr, key: &BindingKey) -> bool {
-        self.vhosts.get(vhost).is_some_and(|state| state.bindings.contains_key(key))
+        self.vhosts.get(vhost).is_some_and(|state| state.bindings.get(key).is_some())
     }
 
     fn leave_home(&mut self, home: Home) {
@@ -295,7 +292,7 @@ fn paired_with<'a>(
 
 impl VhostState {
     /// Returns the binding with the names that are stored here already, and everything else in memory of its own.
-    pub(super) fn own(&self, binding: Binding) -> Binding {
+    fn own(&self, binding: Binding) -> Binding {
         let own = |name: &ShortStr| match self.exchanges.get(name) {
             Some(exchange) => exchange.name.clone(),
             None => name.compact(),
@@ -316,29 +313,33 @@ impl VhostState {
     /// Returns whether the exchange has to be deleted because no binding starts from it any more.
     fn is_orphan(&self, exchange: &ShortStr) -> bool {
         self.exchanges.get(exchange).is_some_and(|exchange| exchange.auto_delete)
-            && self.from(exchange).next().is_none()
+            && self.bindings.from(exchange).next().is_none()
     }
 
-    fn unbind(&mut self, key: &BindingKey, events: &mut Vec<Event>) -> Option<Binding> {
-        let (key, arguments) = self.bindings.remove_entry(key)?;
-        self.reverse.remove(&key.reversed());
-        let view = BindingRef {
-            source: &key.source,
-            destination: &key.destination,
-            routing_key: &key.routing_key,
-            arguments: &arguments,
-        };
-        let binding = view.to_binding(&self.vhost.name);
+    fn unbind(
+        &mut self,
+        key: &BindingKey,
+        creators: &mut Creators,
+        events: &mut Vec<Event>,
+    ) -> Option<(Binding, Option<Creator>)> {
+        let row = self.bindings.remove(key)?;
+        row.creator.iter().for_each(|creator| creators.uncount(crate::Measure::Bindings, creator));
+        let binding = row.view().to_binding(&self.vhost.name);
         events.push(Event::Unbound(binding.clone()));
-        Some(binding)
+        Some((binding, row.creator))
     }
 
     /// Deletes the bindings that lead to a queue or exchange. Returns the exchanges that thereby have to be deleted.
-    fn unbind_to(&mut self, destination: &Destination, events: &mut Vec<Event>) -> Vec<ShortStr> {
-        let keys: Vec<_> = self.to(destination).map(|key| key.forward()).collect();
+    fn unbind_to(
+        &mut self,
+        destination: &Destination,
+        creators: &mut Creators,
+        events: &mut Vec<Event>,
+    ) -> Vec<ShortStr> {
+        let keys: Vec<_> = self.bindings.to(destination).map(|row| row.key.clone()).collect();
         let mut sources = BTreeSet::new();
         for key in keys {
-            self.unbind(&key, events);
+            self.unbind(&key, creators, events);
             sources.insert(key.source);
         }
         sources.into_iter().filter(|source| self.is_orphan(source)).collect()
@@ -346,16 +347,21 @@ impl VhostState {
 
     /// Deletes these exchanges and those that thereby have to be deleted, in a loop, since chains of exchanges may be
     /// long. Returns the queues that kept their histories, which have to be deleted too.
-    fn remove_exchanges(&mut self, mut doomed: Vec<ShortStr>, events: &mut Vec<Event>) -> Vec<QueueId> {
+    fn remove_exchanges(
+        &mut self,
+        mut doomed: Vec<ShortStr>,
+        creators: &mut Creators,
+        events: &mut Vec<Event>,
+    ) -> Vec<QueueId> {
         let mut histories = Vec::new();
         while let Some(name) = doomed.pop() {
             let Some(exchange) = self.exchanges.remove(&name) else { continue };
             self.exchange_policies.remove(&name);
-            let keys: Vec<_> = self.from(&name).map(|(key, _)| key.clone()).collect();
+            let keys: Vec<_> = self.bindings.from(&name).map(|row| row.key.clone()).collect();
             for key in keys {
-                self.unbind(&key, events);
+                self.unbind(&key, creators, events);
             }
-            doomed.extend(self.unbind_to(&Destination::Exchange(name), events));
+            doomed.extend(self.unbind_to(&Destination::Exchange(name), creators, events));
             histories.extend(exchange.history);
             events.push(Event::ExchangeDeleted { vhost: self.vhost.name.clone(), name: exchange.name });
         }

@@ -164,10 +164,19 @@ impl Groups for Host {
     }
 
     fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {
+        self.sizes(group, after).iter().map(|size| (size.queue, size.stored.iter().sum())).collect()
+    }
+
+    fn sizes(&self, group: GroupId, after: Option<QueueId>) -> Vec<crate::api::QueueSize> {
         /// The number of queues for which the machine is locked at once.
         const PAGE: usize = 1024;
         let page = self.read_replica(group, |machine| {
-            Some(machine.queues_after(after).take(PAGE).map(|queue| (queue, machine.stored_bytes(queue))).collect())
+            let size = |queue| crate::api::QueueSize {
+                queue,
+                stored: machine.stored_parts(queue),
+                memory: machine.memory(queue).unwrap_or(0),
+            };
+            Some(machine.queues_after(after).take(PAGE).map(size).collect())
         });
         page.unwrap_or_default()
     }

@@ -3,17 +3,24 @@
 //! Every node applies the whole metadata log. A proposal names the node that made it, and that node finds the answer
 //! when it applies the entry itself. So only the command travels.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use super::replay::{PROPOSALS_KEY, Proposal, Replay, decode_proposal};
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use types::{Blob, GroupId, NodeId};
 
 use crate::{
     api::{AppliedChange, MetadataObserver, MetadataUnavailable},
-    machine::{EntryAt, Machine},
+    machine::{Encoded, EntryAt, Frozen, Machine},
     meta::{applied_everywhere::Spread, changes::Changes, members::Members, proposals::Proposals},
     metrics,
     peers::{Peers, liveness::Liveness, wire},
@@ -28,6 +35,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Most proposals of this node that wait for an answer.
 const PENDING_MAX: usize = 65_536;
+/// Other tasks get the thread after so many changes. Metadata with more objects is encoded on another thread.
+const STEP_EVENTS: usize = 2000;
 /// Size of a proposal's origin: node, incarnation and number.
 pub(super) const ORIGIN_BYTES: usize = 24;
 
@@ -225,38 +234,95 @@ pub struct MetaMachine {
     state: Arc<MetaState>,
     batcher: Arc<Batcher>,
     proposals: Proposals,
+    unfinished: Option<Unfinished>,
+    last_command: Option<&'static str>,
+    encoding: Arc<Encoding>,
+}
+
+/// An entry that is being applied.
+struct Unfinished {
+    at: EntryAt,
+    now: types::Timestamp,
+    begun: Option<(Proposal, metadata::Progress)>,
+    chunks: VecDeque<Bytes>,
+}
+
+/// Tells whether another thread encodes a checkpoint of the metadata.
+#[derive(Default)]
+struct Encoding {
+    count: AtomicUsize,
+    ended: Arc<Notify>,
+}
+
+/// Keeps entries from being applied until it is dropped.
+struct EncodingGuard(Arc<Encoding>);
+
+impl Drop for EncodingGuard {
+    fn drop(&mut self) {
+        self.0.count.fetch_sub(1, Ordering::Release);
+        self.0.ended.notify_one();
+    }
 }
 
 impl MetaMachine {
     pub(crate) fn new(state: Arc<MetaState>, batcher: Arc<Batcher>) -> Self {
-        MetaMachine { state, batcher, proposals: Proposals::default() }
+        MetaMachine {
+            state,
+            batcher,
+            proposals: Proposals::default(),
+            unfinished: None,
+            last_command: None,
+            encoding: Arc::default(),
+        }
     }
 
-    fn apply_chunk(&mut self, chunk: Bytes, now: types::Timestamp, index: u64) {
-        // Every replica reads the same bytes: what cannot be read stops this group everywhere (ADR 0011).
-        let Proposal { node, boot, id, command } =
-            decode_proposal(chunk).expect("a committed command is of a version this node knows");
-        let own = node == self.state.node && boot == self.state.boot;
-        if !self.proposals.is_first(node, boot, id) {
-            if own {
-                self.answer_copy(id, &command, index);
+    /// Applies the waiting chunks until a command is left unfinished, or the step has changed much.
+    fn apply_chunks(&mut self, entry: &mut Unfinished) {
+        let mut changes = 0;
+        while changes < STEP_EVENTS {
+            let next = entry.begun.take().or_else(|| self.next_proposal(entry));
+            let Some((proposal, mut progress)) = next else { return };
+            self.last_command = Some(proposal.command.describe());
+            let (reply, events) = self.state.machine.write().apply_step(&proposal.command, entry.now, &mut progress);
+            self.state.mirror_format();
+            // Observers hear of a change before the answer is given: who is answered sees it.
+            if !events.is_empty() {
+                self.state.observer.changed(&self.state.machine.read(), &events);
+                self.state.changes.note(&events);
+                if events.contains(&metadata::Event::ClusterChanged) {
+                    self.state.members.update(&self.state.machine.read());
+                }
             }
-            return;
-        }
-        let (reply, events) = self.state.machine.write().apply(&command, now);
-        self.state.mirror_format();
-        // Observers hear of a change before the answer is given: who is answered sees it.
-        if !events.is_empty() {
-            self.state.observer.changed(&self.state.machine.read(), &events);
-            self.state.changes.note(&events);
-            if events.contains(&metadata::Event::ClusterChanged) {
-                self.state.members.update(&self.state.machine.read());
+            changes += events.len();
+            let Some(reply) = reply else {
+                entry.begun = Some((proposal, progress));
+                return;
+            };
+            let waiting =
+                if self.is_own(&proposal) { self.state.pending.lock().waiting.remove(&proposal.id) } else { None };
+            if let Some((_, sender)) = waiting {
+                sender.send((entry.at.index, reply)).ok();
             }
         }
-        let waiting = if own { self.state.pending.lock().waiting.remove(&id) } else { None };
-        if let Some((_, sender)) = waiting {
-            sender.send((index, reply)).ok();
+    }
+
+    /// Returns the entry's next proposal that was not applied before.
+    fn next_proposal(&mut self, entry: &mut Unfinished) -> Option<(Proposal, metadata::Progress)> {
+        loop {
+            // Every replica reads the same bytes: what cannot be read stops this group everywhere (ADR 0011).
+            let proposal = decode_proposal(entry.chunks.pop_front()?)
+                .expect("a committed command is of a version this node knows");
+            if self.proposals.is_first(proposal.node, proposal.boot, proposal.id) {
+                return Some((proposal, metadata::Progress::default()));
+            }
+            if self.is_own(&proposal) {
+                self.answer_copy(proposal.id, &proposal.command, entry.at.index);
+            }
         }
+    }
+
+    fn is_own(&self, proposal: &Proposal) -> bool {
+        proposal.node == self.state.node && proposal.boot == self.state.boot
     }
 
     /// Answers a proposal that was applied before, if this node still waits for it. That happens when a snapshot took
@@ -275,13 +341,29 @@ impl Machine for MetaMachine {
     fn apply(&mut self, at: EntryAt, batch: &Batch) {
         let (now, chunks) = batcher::disassemble(batch.head.clone())
             .expect("a committed entry has the layout of a version this node knows");
-        for chunk in chunks {
-            self.apply_chunk(chunk, now, at.index);
+        self.unfinished = Some(Unfinished { at, now, begun: None, chunks: chunks.into_iter().collect() });
+        self.step();
+    }
+
+    fn has_steps(&self) -> bool {
+        self.unfinished.is_some()
+    }
+
+    fn step(&mut self) {
+        let Some(mut entry) = self.unfinished.take() else { return };
+        self.apply_chunks(&mut entry);
+        if entry.begun.is_some() || !entry.chunks.is_empty() {
+            self.unfinished = Some(entry);
+            return;
         }
-        self.state.peers.broadcast(&wire::applied(at.index));
-        if at.leading {
+        self.state.peers.broadcast(&wire::applied(entry.at.index));
+        if entry.at.leading {
             self.batcher.applied();
         }
+    }
+
+    fn describe_work(&self, _batch: &Batch) -> String {
+        self.last_command.unwrap_or("a change of metadata").to_owned()
     }
 
     fn lead(&mut self, term: u64) {
@@ -305,10 +387,33 @@ impl Machine for MetaMachine {
         segments
     }
 
+    fn freeze(&self) -> Frozen {
+        let metadata::Counts { queues, bindings, exchanges, users, .. } = self.state.read().counts();
+        if queues + bindings + exchanges + users <= STEP_EVENTS {
+            let segments = self.snapshot();
+            return Box::new(move || Encoded { segments, notes: Bytes::new() });
+        }
+        self.encoding.count.fetch_add(1, Ordering::Release);
+        let guard = EncodingGuard(Arc::clone(&self.encoding));
+        let (state, proposals) = (Arc::clone(&self.state), self.proposals.encode());
+        Box::new(move || {
+            let mut segments = proto::metadata::encode_snapshot(&state.read());
+            drop(guard);
+            segments.push((PROPOSALS_KEY, proposals));
+            Encoded { segments, notes: Bytes::new() }
+        })
+    }
+
+    fn being_encoded(&self) -> Option<Arc<Notify>> {
+        (self.encoding.count.load(Ordering::Acquire) > 0).then(|| Arc::clone(&self.encoding.ended))
+    }
+
     fn restore(&mut self, segments: Vec<(u64, Bytes)>) -> Result<(), proto::DecodeError> {
         let Replay { machine, proposals } = Replay::restore(segments)?;
         self.proposals = proposals;
-        *self.state.machine.write() = machine;
+        // Dropped outside the lock, since that takes long for large metadata.
+        let replaced = std::mem::replace(&mut *self.state.machine.write(), machine);
+        drop(replaced);
         self.state.mirror_format();
         let machine = self.state.machine.read();
         self.state.members.update(&machine);

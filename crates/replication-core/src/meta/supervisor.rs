@@ -138,6 +138,7 @@ impl<M: Machine, K: Chores<M>> Supervisor<M, K> {
 
     /// Writes a checkpoint when one is due, and purges the log that is no longer needed.
     async fn checkpoint(&mut self) {
+        crate::raft::long_work::publish();
         let at = self.standing();
         let (is_due, up_to) = {
             let size = self.group.log.size();

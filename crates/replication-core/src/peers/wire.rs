@@ -228,6 +228,7 @@ fn answer(answer: Answer) -> p::Answer {
             redelivered: got.redelivered,
             delivery_count: got.delivery_count,
             remaining: got.remaining,
+            ttl_ms: got.ttl_ms,
             record,
         }),
         Answer::Peeked(page) => W::Peeked(peeked::to_wire(page)),
@@ -282,6 +283,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
                 redelivered: got.redelivered,
                 delivery_count: got.delivery_count,
                 remaining: got.remaining,
+                ttl_ms: got.ttl_ms,
             };
             return Ok(Answer::Got(fetched, got.record));
         }

@@ -11,6 +11,10 @@ use crate::{config::Checkpoints, raft::log_size::Size};
 const STATE_PARTS: u64 = 4;
 /// The same with message bodies, which a restart does not read.
 const STATE_PARTS_WITH_BODIES: u64 = 32;
+/// A smaller state is written by the number or the age of the entries alone. Unit: bytes.
+const SMALL_STATE_BYTES: u64 = 256 * 1024;
+/// Whatever its size, a state is written after this many times the usual entries, since a restart applies them all.
+const ENTRIES_CEILING: u64 = 20;
 /// A follower keeps this fraction of the bytes that a leader keeps: it does not know which other replicas are behind.
 const FOLLOWER_PARTS: u64 = 8;
 
@@ -40,7 +44,9 @@ impl Checkpoints {
         let outweighs_state = since.heads >= at.state_bytes.saturating_mul(STATE_PARTS)
             || since.all >= at.state_bytes.saturating_mul(STATE_PARTS_WITH_BODIES);
         let is_long = since.all >= self.bytes && outweighs_state;
-        entries > 0 && (entries >= self.entries || is_long || at.age > self.age)
+        let is_cheap = outweighs_state || at.state_bytes < SMALL_STATE_BYTES;
+        let is_old = is_cheap && (entries >= self.entries || at.age > self.age);
+        entries > 0 && (is_long || is_old || entries >= self.entries.saturating_mul(ENTRIES_CEILING))
     }
 
     /// Returns the index up to which the log is to be purged now, if it is. `after` gives the size of the log after an
@@ -102,6 +108,8 @@ mod tests {
         assert!(!LIMITS.is_checkpoint_due(&idle, size(2 << 20)), "nothing new is to be written down");
         let large = Standing { state_bytes: 1 << 20, ..at };
         assert!(!LIMITS.is_checkpoint_due(&large, size(2 << 20)), "a large state is not written all the time");
+        assert!(!LIMITS.is_checkpoint_due(&Standing { applied: 19_999, age: OLD, ..large }, size(1000)));
+        assert!(LIMITS.is_checkpoint_due(&Standing { applied: 20_000, ..large }, size(1000)));
         assert!(LIMITS.is_checkpoint_due(&large, Size { heads: 4 << 20, all: 4 << 20 }));
         assert!(!LIMITS.is_checkpoint_due(&large, Size { heads: 1 << 20, all: 31 << 20 }));
         assert!(LIMITS.is_checkpoint_due(&large, Size { heads: 1 << 20, all: 32 << 20 }));

@@ -19,14 +19,17 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use storage::{Checkpoint, InstalledSnapshot, LogStore};
-use tokio::sync::{Notify, oneshot};
+use tokio::{
+    sync::{Notify, oneshot},
+    time::Instant,
+};
 use types::{GroupId, NodeId};
 
 use crate::{
     blocking, log_codec,
     machine::{Encoded, EntryAt, Frozen, Machine, leader_of},
     metrics,
-    raft::{lease::Lease, log_store::GroupLog},
+    raft::{lease::Lease, log_store::GroupLog, long_work},
     raft_types::{C, LogId, SnapshotData, SnapshotMeta, StoredMembership},
     witness::{EntryId, MachineState, Witness},
 };
@@ -103,6 +106,7 @@ impl<M: Machine> StateMachine<M> {
         if let Some(checkpoint) = this.store.read_checkpoint(group).map_err(io::Error::other)? {
             let (meta, notes) = log_codec::checkpoint_meta(checkpoint.meta).map_err(io::Error::other)?;
             this.log.set_state_bytes(state_bytes(&checkpoint.segments));
+            metrics::checkpoint_size(group, this.log.state_bytes());
             this.machine.lock().restore(checkpoint.segments).map_err(io::Error::other)?;
             this.machine.lock().restore_notes(&notes);
             this.applied = meta.last_log_id;
@@ -134,7 +138,29 @@ impl<M: Machine> StateMachine<M> {
         !self.lease.has_majority(self.node, term, HANDOVER_GRACE, &voters, |_| true)
     }
 
-    fn apply_one(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) {
+    /// Applies an entry, and lets other tasks run between its steps.
+    async fn apply_in_steps(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) {
+        let mut begun = Instant::now();
+        self.begin_entry(log_id, payload);
+        if let EntryPayload::Normal(batch) = payload {
+            loop {
+                long_work::ended(begun, self.group, || self.machine.lock().describe_work(batch));
+                if !self.machine.lock().has_steps() {
+                    break;
+                }
+                tokio::task::yield_now().await;
+                begun = Instant::now();
+                self.machine.lock().step();
+            }
+        }
+        if let Some(witness) = &self.witness {
+            let head = if let EntryPayload::Normal(batch) = payload { batch.head.clone() } else { Bytes::new() };
+            witness.applied(self.group, EntryId::from_raft(&log_id), &head, &MachineState(&*self.machine.lock()));
+        }
+        self.applied = Some(log_id);
+    }
+
+    fn begin_entry(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) {
         let term = log_id.leader_id.term;
         let may_lead = leader_of(&log_id) == self.node && !self.is_deposed(term);
         let mut machine = self.machine.lock();
@@ -159,11 +185,6 @@ impl<M: Machine> StateMachine<M> {
                 self.membership = StoredMembership::new(Some(log_id), membership.clone());
             }
         }
-        if let Some(witness) = &self.witness {
-            let head = if let EntryPayload::Normal(batch) = payload { batch.head.clone() } else { Bytes::new() };
-            witness.applied(self.group, EntryId::from_raft(&log_id), &head, &MachineState(&*machine));
-        }
-        self.applied = Some(log_id);
     }
 
     fn tell_restored(&self) {
@@ -187,8 +208,8 @@ impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
     {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            self.held_back(|machine| machine.congested()).await;
-            self.apply_one(entry.log_id, &entry.payload);
+            self.held_back(|machine| machine.congested().or_else(|| machine.being_encoded())).await;
+            self.apply_in_steps(entry.log_id, &entry.payload).await;
             if let Some(responder) = responder {
                 responder.send(());
             }
@@ -212,15 +233,17 @@ impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
             return Ok(()); // At start openraft offers the checkpoint that `open` has loaded.
         }
         let segments = snapshot.segments.as_ref().clone();
-        {
-            let mut machine = self.machine.lock();
-            // Whoever needs a snapshot leads no more, though it may not have seen an entry of its successor yet.
-            if self.leading.take().is_some() {
-                machine.follow();
-            }
-            machine.restore(segments.clone()).map_err(io::Error::other)?;
-            machine.restore_notes(&[]);
+        // Whoever needs a snapshot leads no more, though it may not have seen an entry of its successor yet.
+        if self.leading.take().is_some() {
+            self.machine.lock().follow();
         }
+        self.held_back(|machine| machine.being_encoded()).await;
+        let (machine, copy) = (Arc::clone(&self.machine), segments.clone());
+        let restore = move || {
+            let mut machine = machine.lock();
+            machine.restore(copy).map(|()| machine.restore_notes(&[]))
+        };
+        blocking::read(self.store.is_in_memory(), restore).await?.map_err(io::Error::other)?;
         let checkpoint = Checkpoint { meta: log_codec::snapshot_meta_bytes(meta), segments };
         let (sender, done) = oneshot::channel();
         let snapshot = InstalledSnapshot {
@@ -293,6 +316,7 @@ impl RaftSnapshotBuilder<C> for Builder {
         let frozen = self.frozen.take().ok_or_else(|| io::Error::other("the checkpoint was written before"))?;
         let Encoded { segments, notes } = blocking::read(self.store.is_in_memory(), frozen).await?;
         self.log.set_state_bytes(state_bytes(&segments));
+        metrics::checkpoint_size(self.group, self.log.state_bytes());
         let meta = [log_codec::snapshot_meta_bytes(&self.meta), notes].concat().into();
         let checkpoint = Checkpoint { meta, segments: segments.clone() };
         let (sender, done) = oneshot::channel();

@@ -45,6 +45,7 @@ impl Groups for Replication {
         fn is_node_up(node: NodeId) -> bool;
         fn pace(group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace);
         fn active_consumer(group: GroupId, queue: QueueId) -> Option<ConsumerKey>;
+        fn sizes(group: GroupId, after: Option<QueueId>) -> Vec<crate::QueueSize>;
         fn stored_bytes(group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)>;
         fn head_arrival(group: GroupId, queue: QueueId) -> Option<Timestamp>;
         fn head_message(group: GroupId, queue: QueueId) -> Option<MessageRef>;

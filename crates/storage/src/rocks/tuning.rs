@@ -149,10 +149,11 @@ fn body_family(cache: &Cache, write_buffer_bytes: usize, sizes: &Sizes) -> Rocks
     // Until the collector sees that it pays.
     family.set_blob_gc_age_cutoff(0.0);
     family.set_blob_gc_force_threshold(0.5);
-    // Garbage in blob files is seen only when a compaction brings the tombstone and the key together; the tables hold but
-    // keys and references, so compacting early and often is cheap.
+    // Garbage in blob files is seen only when a compaction brings the tombstone and the key together.
     family.set_level_zero_file_num_compaction_trigger(2);
-    family.set_periodic_compaction_seconds(3600);
+    // The tables also hold small bodies, which must not be rewritten for their age. The compactor counts what has died.
+    family.set_periodic_compaction_seconds(0);
+    family.set_ttl(0);
     family
 }
 

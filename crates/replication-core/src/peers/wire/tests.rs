@@ -26,7 +26,10 @@ fn answers() -> impl Strategy<Value = Answer> {
     let got = (any::<u64>(), any::<bool>(), any::<u32>(), any::<u64>(), bytes()).prop_map(
         |(seq, redelivered, delivery_count, remaining, record)| {
             let message = MessageRef::default();
-            Answer::Got(Got { seq, message, redelivered, delivery_count, remaining }, record)
+            Answer::Got(
+                Got { seq, message, redelivered, delivery_count, remaining, ttl_ms: seq.checked_sub(remaining) },
+                record,
+            )
         },
     );
     let refusals = [
