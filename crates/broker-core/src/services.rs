@@ -256,17 +256,17 @@ impl Services {
     }
 
     /// Lets a publish pass an alarm, until as much has passed as one client may have in flight.
-    pub(crate) fn excuse(&self, bytes: usize) -> bool {
-        self.excuse_up_to(self.config.in_flight_bytes_max, bytes)
+    pub(crate) fn excuse(&self, bytes: usize, is_held_for_memory: bool) -> bool {
+        self.excuse_up_to(self.config.in_flight_bytes_max, bytes, is_held_for_memory)
     }
 
     /// Does so with a connection's first publish. Half of the allowance is kept for publishes that hold up acknowledgements.
-    pub(crate) fn excuse_first(&self, bytes: usize) -> bool {
-        self.excuse_up_to(self.config.in_flight_bytes_max / 2, bytes)
+    pub(crate) fn excuse_first(&self, bytes: usize, is_held_for_memory: bool) -> bool {
+        self.excuse_up_to(self.config.in_flight_bytes_max / 2, bytes, is_held_for_memory)
     }
 
-    fn excuse_up_to(&self, limit: usize, bytes: usize) -> bool {
-        if self.alarm().is_none() {
+    fn excuse_up_to(&self, limit: usize, bytes: usize, is_held_for_memory: bool) -> bool {
+        if self.alarm().is_none() && !is_held_for_memory {
             return true;
         }
         let mut excused = self.excused_bytes.lock();

@@ -10,6 +10,8 @@ pub(crate) struct LimitUsage {
     pub(crate) name: &'static str,
     /// `None` for a limit that is not set, or negative.
     pub(crate) level: Option<Level>,
+    /// For `max-stored-bytes`, what the usage consists of.
+    pub(crate) parts: Option<Vec<(&'static str, u64)>>,
 }
 
 /// A limit that is in force, and how much of it is used on all nodes.
@@ -23,7 +25,10 @@ impl LimitUsage {
     /// Returns every kind of limit of a tenant; `None` if the tenant does not exist.
     pub(crate) fn of(broker: &Broker, tenant: &Tenant) -> Option<Vec<Self>> {
         let machine = broker.read_metadata();
-        let row = |name, level| LimitUsage { tenant: tenant.clone(), name, level };
+        let row = |name, level| {
+            let parts = if name == "max-stored-bytes" { broker.stored_parts(tenant) } else { None };
+            LimitUsage { tenant: tenant.clone(), name, level, parts }
+        };
         Some(match tenant {
             Tenant::Vhost(name) => {
                 let limits = &machine.vhost(name.as_bytes())?.limits;

@@ -12,6 +12,8 @@ pub struct LoginMethods {
     pub hides_password_form: bool,
     /// The only users that may log in with a password; `None`: all users.
     pub password_users: Option<Vec<String>>,
+    /// Asks for the login of a monitoring user on the routes of metrics, except on the Prometheus port.
+    pub guards_metrics: bool,
 }
 
 impl LoginMethods {

@@ -57,6 +57,8 @@ pub(crate) struct Rule {
     pub(crate) admits_missing_vhost: bool,
     /// Whether the names in the path are bytes rather than text, which decides how a malformed one is refused.
     pub(crate) has_binary_names: bool,
+    /// Set if `management.public_metrics` decides whether the route needs a login.
+    pub(crate) is_metrics: bool,
     pub(crate) body_bytes_max: usize,
     /// Set if the route deletes or overwrites something. It then refuses conditions that it does not read.
     pub(crate) is_destructive: bool,
@@ -140,6 +142,7 @@ impl Routes {
             admits_named_user: false,
             admits_missing_vhost: false,
             has_binary_names: self.has_binary_names,
+            is_metrics: self.path.starts_with("/metrics") || self.path.starts_with("/quorate/v1/"),
             body_bytes_max: REQUEST_BODY_BYTES_MAX,
             is_destructive: method == "DELETE",
             query_conditions: &[],

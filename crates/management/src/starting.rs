@@ -3,7 +3,10 @@
 //!
 //! All paths are served at the root, and once more below a prefix if one is configured.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicBool, Ordering},
+};
 
 use axum::{
     Router,
@@ -20,12 +23,18 @@ use tower::ServiceExt;
 
 use crate::{budgets::Threads, outcome, prometheus::pages, routes, rules, site};
 
+/// Marks a request that has come through the Prometheus port.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MetricsPort;
+
 /// The routes of a starting node, and those of a node that is up as soon as it is.
 #[derive(Debug)]
 pub(crate) struct Entrance {
     starting: Router,
     waits_for: Arc<Mutex<String>>,
     up: OnceLock<Router>,
+    /// Set if metrics need a login, which a starting node cannot check.
+    pub(crate) guards_metrics: AtomicBool,
 }
 
 impl Entrance {
@@ -49,7 +58,7 @@ impl Entrance {
             .fallback(not_yet)
             .layer(middleware::from_fn(rules::around))
             .with_state(Arc::clone(&waits_for));
-        Entrance { starting, waits_for, up: OnceLock::new() }
+        Entrance { starting, waits_for, up: OnceLock::new(), guards_metrics: AtomicBool::new(false) }
     }
 
     /// Sets what the starting node is said to wait for.
@@ -74,7 +83,8 @@ pub(crate) fn metrics_router(entrance: Arc<Entrance>) -> Router {
     Router::new().fallback(enter_metrics).with_state(entrance)
 }
 
-async fn enter_metrics(State(entrance): State<Arc<Entrance>>, request: Request) -> Response {
+async fn enter_metrics(State(entrance): State<Arc<Entrance>>, mut request: Request) -> Response {
+    request.extensions_mut().insert(MetricsPort);
     match request.uri().path().strip_prefix("/metrics") {
         Some(rest) if rest.is_empty() || rest.starts_with('/') => enter(State((entrance, "".into())), request).await,
         Some(_) | None => outcome::failure(StatusCode::NOT_FOUND, "this port serves only /metrics"),
@@ -96,7 +106,13 @@ async fn enter(State((entrance, prefix)): State<(Arc<Entrance>, Arc<str>)>, mut 
     }
     restore_escapes(&mut request);
     drop_slash(&mut request);
-    let router = entrance.up.get().unwrap_or(&entrance.starting).clone();
+    let up = entrance.up.get();
+    let is_guarded =
+        entrance.guards_metrics.load(Ordering::Relaxed) && request.extensions().get::<MetricsPort>().is_none();
+    if up.is_none() && is_guarded && request.uri().path() == "/metrics" {
+        return not_yet(State(Arc::clone(&entrance.waits_for))).await;
+    }
+    let router = up.unwrap_or(&entrance.starting).clone();
     let is_options = request.method() == Method::OPTIONS;
     match router.oneshot(request).await {
         Ok(response) if is_options => rules::options(response),

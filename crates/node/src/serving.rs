@@ -69,6 +69,8 @@ pub(crate) async fn serve(
             http = config.listen.http,
             "node started"
         );
+        // Testcontainers and many scripts wait for RabbitMQ's words.
+        tracing::info!(status = "Server startup complete", "serving clients");
         supervisor::status("serving clients");
         supervisor::started();
         let (links, clients) = (Arc::clone(clients.links), root.child());

@@ -254,6 +254,7 @@ impl Amqp10Connection {
         if self.transactions.all.len() >= OPEN_MAX {
             return Err(errors::over_limit(format!("a connection has at most {OPEN_MAX} open transactions")));
         }
+        self.core.client_mut().note_transaction();
         let number = match self.coordinator(link).and_then(|coordinator| coordinator.spare.take()) {
             Some(spare) => spare,
             None => self.open_channel(link)?,

@@ -210,7 +210,10 @@ impl StompConnection {
             Command::Ack | Command::Nack => self.on_ack(&frame),
             Command::Subscribe => self.on_subscribe(&frame),
             Command::Unsubscribe => self.on_unsubscribe(&frame),
-            Command::Begin => self.transactions.begin(&frame),
+            Command::Begin => {
+                self.driver.core.client_mut().note_transaction();
+                self.transactions.begin(&frame)
+            }
             Command::Commit => self.on_commit(&frame),
             Command::Abort => self.transactions.end(&frame).map(drop),
             Command::Disconnect => {

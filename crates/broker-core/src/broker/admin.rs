@@ -203,6 +203,16 @@ impl Broker {
         }
     }
 
+    /// Has a queue forget its deduplication keys, so that it takes their messages again.
+    ///
+    /// # Errors
+    /// Before data format 5, or when no majority answers.
+    pub async fn forget_keys(&self, queue: QueueId) -> Result<(), AdminError> {
+        self.require(Capability::ForgetKeys)?;
+        let Some((group, _)) = self.place_of(queue) else { return Ok(()) };
+        self.ask_once(group, vec![Command::ForgetKeys { queue }]).await.map(drop)
+    }
+
     /// Asks a group's leader for ready messages and consumers of its queues; returns `None` for those that are gone.
     ///
     /// # Errors

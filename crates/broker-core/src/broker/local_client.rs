@@ -230,7 +230,7 @@ impl LocalClient {
         self.request(Request::Call(Call::Get(Get { queue: queue.clone(), no_ack: false })));
         if let Outcome::Fetched { delivery, stamp, remaining } = self.outcome().await? {
             let Delivery { consumer, queue, seq, redelivered, delivery_count, message, .. } = *delivery;
-            let got = Got { seq, message: MessageRef::default(), redelivered, delivery_count, remaining };
+            let got = Got { seq, message: MessageRef::default(), redelivered, delivery_count, remaining, ttl_ms: None };
             let hold = Hold::Session(Settled { consumer, queue, range: SeqRange::one(seq) });
             return self.hold(hold, got, Stamped { message, stamp }).map(Some);
         }

@@ -37,6 +37,22 @@ impl Broker {
         }
     }
 
+    /// Returns the bytes of each kind that count against a tenant's `max-stored-bytes`; `None` without that quota.
+    pub fn stored_parts(&self, tenant: &Tenant) -> Option<Vec<(&'static str, u64)>> {
+        let (parts, _) = self.services.quotas().stored_parts(tenant)?;
+        Some(queue::STORED_PARTS.into_iter().zip(parts).collect())
+    }
+
+    /// Returns whether a tenant's `max-stored-bytes` blocks its publishers.
+    pub fn is_quota_full(&self, tenant: &Tenant) -> bool {
+        self.services.quotas().stored_parts(tenant).is_some_and(|(_, is_full)| is_full)
+    }
+
+    /// Returns the virtual hosts that this node holds back, since their queues and bindings take most of its memory.
+    pub fn vhosts_held_for_memory(&self) -> Vec<ShortStr> {
+        self.services.pressure().held_vhosts()
+    }
+
     pub(super) fn start_meter(&self) {
         if let Some(backend) = self.services.attached() {
             self.services.quotas().start_meter(backend, self.config().node);

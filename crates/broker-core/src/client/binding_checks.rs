@@ -123,7 +123,7 @@ impl Client {
         }
     }
 
-    fn skips_bindings(&self, queue: &ShortStr) -> bool {
+    pub(super) fn skips_bindings(&self, queue: &ShortStr) -> bool {
         // An MQTT client checks each message of its session.
         self.has_all_rights || (self.client_id.is_some() && subscriptions::is_session(queue.as_bytes()))
     }

@@ -8,7 +8,7 @@ use telemetry::audit;
 use types::{QueueId, ShortStr};
 
 use super::Client;
-use crate::{Failure, names, services::subscriptions::Bindings};
+use crate::{Failure, QueueUse, QueueUser, names, services::subscriptions::Bindings};
 
 /// A client's right to a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,7 +90,30 @@ impl Client {
         self.check_queue(queue, Bindings::ToRead)
     }
 
-    /// Does the same before a subscription is resumed or replaced. Its owner may replace it after losing its topic.
+    /// Refuses with 403 unless the user's permissions allow a use of a queue.
+    pub(crate) fn check_use(&mut self, queue: &ShortStr, purpose: QueueUse) -> Result<QueueUser, Failure> {
+        if purpose == QueueUse::Control {
+            self.check(purpose.access(), Kind::Queue, queue)?;
+            if !self.skips_bindings(queue) {
+                self.check_all(&QueueUse::rights_to_control(self.services.security(), queue))?;
+            }
+        } else {
+            self.check_readable(queue)?;
+        }
+        // It matters only for that queue, and takes a lookup.
+        let is_administrator = *queue == metadata::STATE_QUEUE && self.is_administrator();
+        Ok(QueueUser { connection: Some(self.id), is_administrator })
+    }
+
+    fn is_administrator(&self) -> bool {
+        let tags = match &self.external {
+            Some(external) => Some(self.services.tags_of(&external.identity)),
+            None => self.services.metadata().read().user(self.user_name().as_bytes()).map(|user| user.tags.clone()),
+        };
+        tags.iter().flatten().any(|tag| tag == "administrator")
+    }
+
+    /// Does as [`Client::check_readable`] before a subscription is resumed or replaced. Its owner may replace it after losing its topic.
     pub(crate) fn check_resumable(&mut self, queue: &ShortStr) -> Result<(), Failure> {
         self.check_queue(queue, Bindings::OfOthers)
     }

@@ -28,6 +28,9 @@ const RETRY_MEASURING: Duration = Duration::from_millis(25);
 /// A connection that would wait longer for the connection rate is refused, since its handshake would time out.
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// The time between two declarations of a client whose virtual host takes most of the node's memory.
+const DECLARE_PAUSE: Duration = Duration::from_millis(100);
+
 /// A client's quotas, and what holds it back.
 #[derive(Debug, Default)]
 pub(super) struct Throttle {
@@ -38,6 +41,12 @@ pub(super) struct Throttle {
     reason: Option<ShortStr>,
     is_over_quota: bool,
     uses_credit_under_alarm: bool,
+    has_consumed: bool,
+    has_transactions: bool,
+    /// Set while its virtual host takes most of the node's memory, and that is short.
+    is_held_for_memory: bool,
+    /// When it may declare again meanwhile.
+    declares_at: Option<Instant>,
     /// When the next [`Mail::Admit`] comes.
     retry_at: Option<Instant>,
     /// The virtual host that it waits to open.
@@ -86,6 +95,22 @@ impl Client {
     /// Lets the client publish under an alarm, for a protocol that withholds further credit by itself.
     pub fn use_credit_under_alarm(&mut self) {
         self.throttle.uses_credit_under_alarm = true;
+    }
+
+    /// Notes that the client uses transactions. If it also consumes, a full quota leaves it some room.
+    pub fn note_transaction(&mut self) {
+        if !std::mem::replace(&mut self.throttle.has_transactions, true) && self.throttle.is_over_quota {
+            self.follow_blocks();
+        }
+    }
+
+    /// Notes that the client takes messages from a queue.
+    pub(crate) fn note_consumer(&mut self) {
+        self.throttle.has_consumed = true;
+    }
+
+    fn is_transacted_worker(&self) -> bool {
+        self.throttle.has_consumed && self.throttle.has_transactions
     }
 
     /// Notes that the client has closed its socket, though input may be left. It then waits for no block to end.
@@ -190,7 +215,7 @@ impl Client {
         }
         for account in &self.throttle.accounts {
             if !account.excuse(wide(bytes)) {
-                let reason = account.block_reason().unwrap_or_default();
+                let reason = account.block_reason(false).unwrap_or_default();
                 return Err(Failure::precondition(format!("cannot store the message's annotations: {reason}")));
             }
             account.store(wide(bytes), std::iter::once(queue));
@@ -204,12 +229,15 @@ impl Client {
             return;
         }
         self.follow_quotas();
-        let of_quota = self.throttle.accounts.iter().find_map(|account| account.block_reason());
+        let of_quota =
+            self.throttle.accounts.iter().find_map(|account| account.block_reason(self.is_transacted_worker()));
         self.throttle.is_over_quota = of_quota.is_some();
         if self.throttle.is_over_quota {
             self.retry_in(RETRY_MAX);
         }
-        let reason = self.services.alarm().or(of_quota);
+        let of_memory = self.services.pressure().block_reason(&self.vhost);
+        self.throttle.is_held_for_memory = of_memory.is_some();
+        let reason = self.services.alarm().or(of_quota).or(of_memory);
         if reason == self.throttle.reason {
             return;
         }
@@ -224,7 +252,8 @@ impl Client {
         let is_first = !self.has_published;
         self.note_publisher();
         self.follow_quotas();
-        let has_room = self.throttle.accounts.iter().all(|account| account.room() == Room::Free);
+        let has_room =
+            self.throttle.accounts.iter().all(|account| account.room(self.is_transacted_worker()) == Room::Free);
         if has_room == self.throttle.is_over_quota {
             self.follow_blocks();
         }
@@ -232,7 +261,7 @@ impl Client {
             return Verdict::QuotaFull;
         }
         let is_blocked = self.is_blocked && !self.throttle.uses_credit_under_alarm;
-        if is_blocked && !(is_first && self.services.excuse_first(bytes)) {
+        if is_blocked && !(is_first && self.services.excuse_first(bytes, self.throttle.is_held_for_memory)) {
             return Verdict::Alarm;
         }
         if !has_room {
@@ -251,12 +280,21 @@ impl Client {
 
     pub(super) fn admit_declarations(&mut self, count: usize, reservation: &mut Reservation) -> Verdict {
         self.follow_quotas();
+        if self.services.pressure().block_reason(&self.vhost).is_some() {
+            let now = Instant::now();
+            if let Some(at) = self.throttle.declares_at.filter(|at| *at > now) {
+                self.retry_in(at - now);
+                return Verdict::Later;
+            }
+            self.throttle.declares_at = Some(now + DECLARE_PAUSE);
+        }
         self.pay(&[(Measure::DeclareRate, wide(count))], reservation)
     }
 
     /// Lets a publish pass in spite of a block. All clients share the allowance, so reconnecting gains nothing.
     pub(super) fn excuse(&self, bytes: usize) -> bool {
-        self.throttle.accounts.iter().all(|account| account.excuse(wide(bytes))) && self.services.excuse(bytes)
+        self.throttle.accounts.iter().all(|account| account.excuse(wide(bytes)))
+            && self.services.excuse(bytes, self.throttle.is_held_for_memory)
     }
 
     /// Returns whether the connection rates let the client open a virtual host now. If not, that is tried again.

@@ -29,11 +29,11 @@ impl Services {
         let login = self.security().backends.log_in(credentials).await.map_err(LoginError::RefusedByBackends)?;
         let identity = login.identity();
         let (name, backend) = (&identity.name, &identity.backend);
-        let is_internal = self.metadata().read().user(name.as_bytes()).is_some();
+        let (is_internal, can_act) = internal_user(&self.metadata().read(), name);
         let problem = match (identity.has_internal_rights(), is_internal) {
             (true, false) => "has no internal user to take permissions from",
             // Their messages would pass for those of the internal user.
-            (false, true) if identity.authority != Authority::Http => "has the name of an internal user",
+            (false, true) if can_act && identity.authority != Authority::Http => "has the name of an internal user",
             _ if !identity.accepts_certificate(certificate.as_ref()) => "has a token for another client certificate",
             _ if !self.config().loopback_users.allows(name.as_bytes(), from) => "can only connect via localhost",
             _ => return Ok(login),
@@ -121,6 +121,15 @@ impl Services {
         unannounced.take_if(|suspects| *suspects == SuspectLogins::default());
         unannounced.as_mut().map(std::mem::take)
     }
+}
+
+/// Returns whether there is an internal user of that name, and whether it can do anything. One that cannot only carries
+/// the limits of the name.
+fn internal_user(machine: &Machine, name: &ShortStr) -> (bool, bool) {
+    let Some(user) = machine.user(name.as_bytes()) else { return (false, false) };
+    let has_permissions =
+        || machine.vhosts().any(|vhost| machine.permissions(name.as_bytes(), vhost.name.as_bytes()).is_some());
+    (true, user.password.is_some() || !user.tags.is_empty() || has_permissions())
 }
 
 /// A client whose credentials are right.

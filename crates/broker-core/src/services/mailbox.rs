@@ -150,6 +150,8 @@ pub(crate) enum Mail {
     Backend(Box<News>),
     /// The node's alarm was raised or cleared.
     AlarmChanged,
+    /// Memory is short: the sessions drop the messages that their queues can send again.
+    DropReadAhead,
     /// Requests that a quota holds back may be tried again.
     Admit,
     /// What was exclusive to the connection is gone.

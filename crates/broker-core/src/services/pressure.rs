@@ -1,7 +1,10 @@
-//! Keeps clients from raising the memory alarm: near the limit, those that hold the most are disconnected (ADR 0066).
+//! Keeps clients from raising the memory alarm: near the limit, the node first drops the messages that it has read
+//! ahead, then holds back the virtual hosts with the most `state`, and disconnects the clients that hold the most (ADR 0066).
 //!
 //! The counters say whom to stop, and the process's real memory says when. They alone would overstate it, since the
 //! subscribers of one message share its bytes.
+
+mod state;
 
 use std::{
     collections::{BTreeMap, BinaryHeap},
@@ -29,6 +32,9 @@ const LIMIT_MIN: usize = 64 * MIB;
 const STOP_ABOVE_PERCENT: usize = 80;
 const TARGET_PERCENT: usize = 70;
 
+/// Virtual hosts are held back above this percentage of the limit.
+const HOLD_ABOVE_PERCENT: usize = 85;
+
 /// While large holders have less than this percentage of the limit together, they are not the cause.
 const HOLDERS_PERCENT: usize = 20;
 
@@ -43,9 +49,12 @@ const HELD_BACK_BYTES: usize = 4 * MIB;
 /// The time in which the task of a stopped client gets its turn, and frees its memory.
 const RECOVERY: Duration = Duration::from_millis(50);
 
+/// The time in which all sessions drop what they have read ahead.
+const DROP_TIME: Duration = Duration::from_millis(250);
+
 /// About the memory of an empty queue, and of a binding. Unit: bytes.
 const QUEUE_BYTES: usize = 3 * 1024;
-const BINDING_BYTES: usize = 1024;
+const BINDING_BYTES: usize = 768;
 
 /// A binding's arguments are also part of its key.
 const ARGUMENT_COPIES: usize = 2;
@@ -62,6 +71,12 @@ pub struct MemoryUse {
     pub limit: usize,
 }
 
+impl MemoryUse {
+    fn is_short(self) -> bool {
+        self.limit >= LIMIT_MIN && self.used >= self.limit / 100 * TARGET_PERCENT
+    }
+}
+
 pub(crate) type Probe = Box<dyn Fn() -> Option<MemoryUse> + Send + Sync>;
 
 /// The combined memory use of a node's clients. Unit: bytes.
@@ -76,6 +91,10 @@ pub(crate) struct Pressure {
     /// When a client was stopped last. The flag spares other clients the lock.
     stopped_at: Mutex<Instant>,
     has_stopped: AtomicBool,
+    /// Set from the first check that finds memory short until it is back at the target.
+    is_short: AtomicBool,
+    short_since: Mutex<Instant>,
+    state: Mutex<state::State>,
 }
 
 impl Default for Pressure {
@@ -89,6 +108,9 @@ impl Default for Pressure {
             checking: Mutex::default(),
             stopped_at: Mutex::new(Instant::now()),
             has_stopped: AtomicBool::new(false),
+            is_short: AtomicBool::new(false),
+            short_since: Mutex::new(Instant::now()),
+            state: Mutex::default(),
         }
     }
 }
@@ -112,6 +134,26 @@ impl Pressure {
         self.has_stopped.load(Relaxed)
     }
 
+    /// Returns whether sessions should keep few messages ahead of their clients.
+    #[inline]
+    pub(crate) fn is_short(&self) -> bool {
+        self.is_short.load(Relaxed)
+    }
+
+    /// Returns why the publishers of a virtual host are blocked, if it is for its memory.
+    pub(crate) fn block_reason(&self, vhost: &ShortStr) -> Option<ShortStr> {
+        let is_held = self.is_short() && self.state.lock().held.contains(vhost);
+        is_held.then(|| ShortStr::from_static("low on memory, much of which the queues of this virtual host take"))
+    }
+
+    pub(crate) fn held_vhosts(&self) -> Vec<ShortStr> {
+        self.state.lock().held.clone()
+    }
+
+    fn end_shortage(&self) {
+        self.is_short.store(false, Relaxed);
+    }
+
     fn measure(&self) -> Option<MemoryUse> {
         self.probe.get().and_then(|probe| probe())
     }
@@ -132,15 +174,15 @@ struct Holder {
 
 impl Services {
     /// Notes that a client holds more, and checks the memory now and then. The metadata must not be locked.
-    pub(crate) fn holdings_grew(&self, bytes: usize) {
+    pub(crate) fn holdings_grew(self: &Arc<Self>, bytes: usize) {
         let Pressure { grown, limit, .. } = &self.pressure;
         if grown.fetch_add(bytes, Relaxed) + bytes >= limit.load(Relaxed) / 64 {
             self.check_memory();
         }
     }
 
-    /// Disconnects the largest holders if the node is near its limit.
-    pub(crate) fn check_memory(&self) {
+    /// Frees memory if the node is near its limit.
+    pub(crate) fn check_memory(self: &Arc<Self>) {
         let Some(_checking) = self.pressure.checking.try_lock() else { return };
         self.pressure.grown.store(0, Relaxed);
         let Some(MemoryUse { used, limit }) = self.pressure.measure() else { return };
@@ -149,11 +191,19 @@ impl Services {
         if limit < LIMIT_MIN || used < STOP_ABOVE_PERCENT * percent {
             return;
         }
+        if !self.pressure.is_short.swap(true, Relaxed) {
+            self.registry().broadcast(|| Mail::DropReadAhead);
+            *self.pressure.short_since.lock() = Instant::now();
+            telemetry::spawn(telemetry::TaskKind::Background, "memory-of-vhosts", Arc::clone(self).watch_state());
+        }
+        let has_dropped = self.pressure.short_since.lock().elapsed() >= DROP_TIME || used >= limit;
+        let largest_state = self.pressure.state.lock().largest.unwrap_or(0);
         // Deliveries may be counted many times over, so they are blamed only if nothing else explains the shortage.
         for with_deliveries in [false, true] {
             let (tenants, leaving) = self.holders(with_deliveries);
             let held: usize = tenants.values().flatten().map(|holder| holder.bytes).sum();
-            if held > HOLDERS_PERCENT * percent {
+            let is_cause = !with_deliveries || (has_dropped && held > largest_state);
+            if held > HOLDERS_PERCENT * percent && is_cause {
                 let excess = used.saturating_sub(TARGET_PERCENT * percent + leaving);
                 return self.stop_largest(tenants, excess.min(held - HOLDERS_PERCENT * percent));
             }

@@ -121,6 +121,12 @@ impl Quotas {
         account.is_some_and(|account| account.is_far_exceeded())
     }
 
+    /// Returns what a tenant's stored bytes consist of, and whether they fill its quota; `None` without such a quota.
+    pub(crate) fn stored_parts(&self, tenant: &Tenant) -> Option<(queue::StoredParts, bool)> {
+        let account = self.state.lock().tenants.get(tenant).map(|(_, account)| Arc::clone(account));
+        account?.stored_parts()
+    }
+
     /// Returns the usage that the meter has found last.
     pub(crate) fn usage(&self, tenant: &Tenant, quota: Quota) -> u64 {
         let thousandths = self.state.lock().usage.get(&meter::key(tenant, quota)).copied().unwrap_or(0);

@@ -17,6 +17,9 @@ impl Session {
         if self.gate.is_open_for(&cx.shared.client) || self.endpoint.has_failed {
             return self.accept(cx, request);
         }
+        if matches!(&request, Request::Publish(publish) if publish.transactional) {
+            cx.shared.client.note_transaction();
+        }
         let bytes = request.content_bytes();
         let demand = match &request {
             Request::Publish(publish) if !cx.shared.has_own_gate => {

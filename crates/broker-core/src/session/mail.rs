@@ -121,6 +121,11 @@ impl Connection {
                 });
             }
             Mail::Resume { to } => self.with_channel(protocol, to, Session::unpause),
+            Mail::DropReadAhead => {
+                for channel in self.channels.values_mut() {
+                    channel.consuming.drop_all_read_ahead(&self.shared, &channel.endpoint);
+                }
+            }
             Mail::NextSlice => self.next_slice(protocol),
             Mail::SessionsLost(group, affected) => self.on_sessions_lost(protocol, group, &affected),
             Mail::Released => protocol.released(),

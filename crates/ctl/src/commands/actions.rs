@@ -330,6 +330,7 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
         Queues::Peek { name, count, vhost } => return senders::peek(client, &path(vhost, name), *count, format),
         Queues::Pause { name, vhost } => client.put(&format!("{}/pause", path(vhost, name)), &json!({}))?,
         Queues::Resume { name, vhost } => client.put(&format!("{}/resume", path(vhost, name)), &json!({}))?,
+        Queues::ForgetKeys { name, vhost } => client.delete(&format!("quorate/{}/keys", path(vhost, name)), None)?,
         Queues::Purge { name, vhost } => client.delete(&format!("{}/contents", path(vhost, name)), None)?,
         Queues::Delete { name, if_unused, if_empty, vhost } => {
             // The state queue never counts as unused or empty.

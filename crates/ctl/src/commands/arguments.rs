@@ -320,6 +320,12 @@ pub(crate) enum Queues {
         #[arg(long, default_value = VHOST)]
         vhost: String,
     },
+    /// Makes a queue forget its deduplication keys, which frees their part of a quota
+    ForgetKeys {
+        name: String,
+        #[arg(long, default_value = VHOST)]
+        vhost: String,
+    },
     /// Shows the first ready messages and their senders without consuming them
     Peek {
         name: String,

@@ -17,10 +17,18 @@ use crate::{
     listener::Peer,
     outcome::{Failure, Outcome},
     route_table::{Access, Rule},
+    starting::MetricsPort,
 };
 
 /// Passes a request on if the rule admits its sender, who is added to it as a [`Caller`].
-pub(super) async fn around(State((app, rule)): State<(Arc<App>, Rule)>, mut request: Request, next: Next) -> Outcome {
+pub(super) async fn around(
+    State((app, mut rule)): State<(Arc<App>, Rule)>,
+    mut request: Request,
+    next: Next,
+) -> Outcome {
+    if rule.is_metrics && app.login_methods.guards_metrics && request.extensions().get::<MetricsPort>().is_none() {
+        rule.access = Access::Monitoring;
+    }
     request.extensions_mut().insert(rule);
     if rule.access == Access::Everybody {
         return Ok(next.run(request).await);

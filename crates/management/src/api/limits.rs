@@ -131,7 +131,11 @@ fn usage_of(app: &App, tenant: &Tenant) -> Outcome {
 fn usage_view(limit: &LimitUsage) -> Value {
     let (kind, owner) = limit.owner();
     let (value, usage) = limit.level.map(|level| (level.value, level.usage)).unzip();
-    json!({kind: owner.to_string(), "name": limit.name, "value": value, "usage": usage})
+    let mut view = json!({kind: owner.to_string(), "name": limit.name, "value": value, "usage": usage});
+    if let Some(parts) = &limit.parts {
+        view["parts"] = parts.iter().copied().collect();
+    }
+    view
 }
 
 async fn set_vhost(app: &App, vhost: &str, limit: &str, value: Option<i64>) -> Outcome {

@@ -10,7 +10,7 @@ use axum::{
     http::StatusCode,
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use broker_core::{ClientError, Fetched, LocalClient, Moved, Settlement};
+use broker_core::{ClientError, Fetched, LocalClient, Moved, QueueUse, Settlement};
 use bytes::Bytes;
 use origin::Stamped;
 use serde::Deserialize;
@@ -230,15 +230,8 @@ fn append(text: &mut Vec<u8>, item: &Value) {
     serde_json::to_writer(text, item).expect("a value has a JSON form");
 }
 
-async fn look(
-    State(app): State<App>,
-    caller: Caller,
-    Names([vhost, name]): Names<2>,
-    Query(look): Query<Look>,
-) -> Outcome {
-    caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name)).await?;
-    let queue = app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
-    let queue = queue.ok_or_else(Failure::not_found)?;
+async fn look(State(app): State<App>, caller: Caller, Names(names): Names<2>, Query(look): Query<Look>) -> Outcome {
+    let queue = caller.use_queue(&app, QueueUse::Browse, &names).await?;
     let count = look.count.unwrap_or(SEEN).min(SEEN_MAX);
     let mut reservation = app.budgets.large_answer(caller.user.as_ref());
     let bytes_max = if reservation.is_some() { ANSWER_BYTES } else { SMALL_ANSWER_BYTES };
@@ -264,8 +257,8 @@ async fn move_on(
     caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name)).await?;
     caller.may_move_to(&app, &vhost, &to).await?;
     let count = order.count.map(count).transpose()?.map(|count| u64::try_from(count).unwrap_or(u64::MAX));
-    let source = app.broker.check_unlocked(&vhost, &name).map_err(refused)?;
-    let target = app.broker.check_unlocked(&vhost, &to).map_err(refused)?;
+    let source = caller.find_queue(&app, QueueUse::Take, &vhost, &name)?;
+    let target = caller.find_queue(&app, QueueUse::Take, &vhost, &to)?;
     if source == target {
         return Err(Failure::bad_request("the messages are in that queue already"));
     }

@@ -8,17 +8,17 @@ mod view;
 
 use std::sync::Arc;
 
-use auth::{Access, Kind};
+use auth::Kind;
 use axum::{
     extract::{ConnectInfo, Query, State},
     http::StatusCode,
     response::IntoResponse,
 };
-use broker_core::NewQueue;
+use broker_core::{NewQueue, QueueUse};
 use metadata::{Command, QueueType, STATE_QUEUE, SetQueueType};
 use serde::Deserialize;
 use serde_json::Value;
-use types::{QueueId, ShortStr};
+use types::ShortStr;
 
 use self::order::QueueSelection;
 pub(super) use self::view::levels;
@@ -84,6 +84,8 @@ pub(super) fn routes() -> Routes {
         .with_query_conditions(&["if-unused", "if-empty"])
         .at("/queues/{vhost}/{name}/contents")
         .delete(Permitted, "Purges a queue's ready messages", purge)
+        .at("/quorate/queues/{vhost}/{name}/keys")
+        .delete(Permitted, "Makes a queue forget its deduplication keys", forget_keys)
         .at("/queues/{vhost}/{name}/pause")
         .put(Permitted, "Pauses a queue's deliveries", pause)
         .at("/queues/{vhost}/{name}/resume")
@@ -170,15 +172,20 @@ async fn delete(
     Names(names): Names<2>,
     Query(unless): Query<Unless>,
 ) -> Outcome {
-    let queue = find(&app, &caller, Access::Configure, &names).await?;
+    let queue = caller.use_queue(&app, QueueUse::Control, &names).await?;
     app.broker.delete_queue(queue, unless.if_unused.0, unless.if_empty.0).await?;
     warn_of_state_queue(&names, "the MQTT session state, wills and retained messages of the virtual host were deleted")
 }
 
 async fn purge(State(app): State<App>, caller: Caller, Names(names): Names<2>) -> Outcome {
-    let queue = find(&app, &caller, Access::Read, &names).await?;
+    let queue = caller.use_queue(&app, QueueUse::Purge, &names).await?;
     app.broker.purge_queue(queue).await?;
     warn_of_state_queue(&names, "a purge does not change amq.state: use `quorate ctl mqtt delete-retained`")
+}
+
+async fn forget_keys(State(app): State<App>, caller: Caller, Names(names): Names<2>) -> Outcome {
+    app.broker.forget_keys(caller.use_queue(&app, QueueUse::Control, &names).await?).await?;
+    no_content()
 }
 
 /// Answers 204, with the warning if the queue is the state queue of MQTT.
@@ -195,7 +202,7 @@ async fn resume(State(app): State<App>, caller: Caller, Names(names): Names<2>) 
 }
 
 async fn set_paused(app: &App, caller: &Caller, names: &[ShortStr; 2], is_paused: bool) -> Outcome {
-    let queue = find(app, caller, Access::Configure, names).await?;
+    let queue = caller.use_queue(app, QueueUse::Control, names).await?;
     app.broker.change(Command::PauseQueue { queue, is_paused }).await?;
     no_content()
 }
@@ -210,16 +217,9 @@ async fn set_type(State(app): State<App>, Names([vhost, name]): Names<2>, Body(n
 }
 
 async fn act(State(app): State<App>, caller: Caller, Names(names): Names<2>, Body(order): Body<Value>) -> Outcome {
-    find(&app, &caller, Access::Configure, &names).await?;
+    caller.use_queue(&app, QueueUse::Control, &names).await?;
     let action = order.get("action").ok_or_else(|| Failure::bad_request("[{key_missing,action}]"))?;
     let action = action.as_str().map_or_else(|| action.to_string(), str::to_owned);
     // Queues were synchronised by hand while they had mirrors.
     Err(Failure::bad_request(format!("not_supported: {action}")))
-}
-
-/// Returns the id of a queue, for a caller with that permission.
-async fn find(app: &App, caller: &Caller, access: Access, [vhost, name]: &[ShortStr; 2]) -> Result<QueueId, Failure> {
-    caller.may(app, access, Kind::Queue, (vhost, name)).await?;
-    let machine = app.broker.read_metadata();
-    machine.queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id).ok_or_else(Failure::not_found)
 }

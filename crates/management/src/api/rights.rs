@@ -1,10 +1,10 @@
 //! What callers may do with exchanges and queues: what their permissions allow, as through AMQP. Administrators may do everything.
 
 use auth::{Access, Kind, text};
-use broker_core::{AdminError, Broker};
+use broker_core::{AdminError, Broker, QueueUse, QueueUser};
 use identity::Question;
-use metadata::{Target, senders};
-use types::{FieldTable, FieldValue, ShortStr};
+use metadata::{STATE_QUEUE, Target, senders};
+use types::{FieldTable, FieldValue, QueueId, ShortStr};
 
 use super::caller::Caller;
 use crate::{app::App, outcome::Failure};
@@ -30,6 +30,47 @@ impl Caller {
             return Ok(());
         };
         self.may_all(app, vhost, app.broker.subscribed_rights(user, vhost, name).await).await
+    }
+
+    /// Returns the id of a queue that the caller may use for this, by the rules that hold over AMQP.
+    ///
+    /// # Errors
+    /// As [`Caller::may`] and [`Caller::find_queue`].
+    pub(super) async fn use_queue(
+        &self,
+        app: &App,
+        purpose: QueueUse,
+        [vhost, name]: &[ShortStr; 2],
+    ) -> Result<QueueId, Failure> {
+        self.may(app, purpose.access(), Kind::Queue, (vhost, name)).await?;
+        if purpose == QueueUse::Control {
+            self.may_all(app, vhost, QueueUse::rights_to_control(app.broker.security(), name)).await?;
+        }
+        self.find_queue(app, purpose, vhost, name)
+    }
+
+    /// Does the same for a caller whose permissions were checked.
+    ///
+    /// # Errors
+    /// 404 for a missing queue, 400 for one that is exclusive or has the state of MQTT, 401 if it takes an administrator.
+    pub(super) fn find_queue(
+        &self,
+        app: &App,
+        purpose: QueueUse,
+        vhost: &ShortStr,
+        name: &ShortStr,
+    ) -> Result<QueueId, Failure> {
+        let user = QueueUser { connection: None, is_administrator: self.administrates().is_ok() };
+        match purpose.find(&app.broker.read_metadata(), vhost, name, user) {
+            Ok(queue) => Ok(queue.id),
+            Err(failure) if failure.kind.code() == NOT_FOUND && purpose != QueueUse::Take => Err(Failure::not_found()),
+            Err(failure)
+                if failure.kind.code() != NOT_FOUND && *name == STATE_QUEUE && purpose != QueueUse::Control =>
+            {
+                Err(Failure::bad_request("this queue has the state of MQTT: use `quorate ctl mqtt`"))
+            }
+            Err(failure) => Err(refused(AdminError::Refused { code: failure.kind.code(), text: failure.to_string() })),
+        }
     }
 
     async fn may_all(&self, app: &App, vhost: &ShortStr, questions: Vec<Question>) -> Result<(), Failure> {

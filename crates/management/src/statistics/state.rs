@@ -65,7 +65,6 @@ pub(crate) struct State {
     pub(crate) queues: HashMap<QueueId, QueueEntry>,
     /// Ready and held messages by vhost.
     depths: BTreeMap<Arc<str>, Messages>,
-    histories: usize,
     pub(crate) sources: Sources,
     /// This node's view of itself.
     pub(crate) document: Value,
@@ -341,19 +340,17 @@ impl State {
             }
             tracked.end_tick(tick);
         }
-        let mut histories = 0;
+        let with_history = self.queues.values().map(|entry| &entry.tracked).chain(self.exchanges.values());
+        let mut histories = with_history.filter(|tracked| tracked.history.is_some()).count();
         for entry in self.queues.values_mut() {
             entry.utilisation.sample(entry.levels.consumers, if entry.is_stream { 0 } else { entry.levels.ready });
-            let is_looked_at = entry.is_looked_at.load(Ordering::Relaxed) && self.histories < 2 * HISTORIES_MAX;
-            remember(&mut entry.tracked, tick, self.histories < HISTORIES_MAX, is_looked_at);
+            let is_looked_at = entry.is_looked_at.load(Ordering::Relaxed) && histories < 2 * HISTORIES_MAX;
+            remember(&mut entry.tracked, tick, &mut histories, is_looked_at);
             entry.rate.sample(&entry.tracked, self.ticks_between * TICK_S);
-            histories += usize::from(entry.tracked.history.is_some());
         }
         for tracked in self.exchanges.values_mut() {
-            remember(tracked, tick, self.histories < HISTORIES_MAX, false);
-            histories += usize::from(tracked.history.is_some());
+            remember(tracked, tick, &mut histories, false);
         }
-        self.histories = histories;
         self.sources.end_tick(tick);
     }
 }
@@ -377,10 +374,11 @@ fn figures(document: &Value) -> Values {
 }
 
 /// Keeps the past of something that changes while there is room, and forgets that of something idle.
-fn remember(tracked: &mut Tracked, tick: u64, has_room: bool, is_looked_at: bool) {
+fn remember(tracked: &mut Tracked, tick: u64, histories: &mut usize, is_looked_at: bool) {
     /// An hour without change: its whole past is one figure.
     const IDLE: u64 = 3600 / TICK_S;
-    if is_looked_at || (has_room && tracked.changed_at == tick) {
+    if is_looked_at || (*histories < HISTORIES_MAX && tracked.changed_at == tick) {
+        *histories += usize::from(tracked.history.is_none());
         tracked.remember(HOUR);
     } else if tracked.changed_at + IDLE < tick {
         tracked.history = None;

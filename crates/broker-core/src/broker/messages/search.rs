@@ -1,5 +1,7 @@
 //! Pages through the ready and delayed messages of a queue, and evaluates a selector on them.
 
+use std::time::Duration;
+
 use bytes::BytesMut;
 use capabilities::Capability;
 use filter::Filter;
@@ -10,6 +12,7 @@ use message::{
 use queue::{Command, Place};
 use replication::{Answer, PeekedRecords, clock};
 use routing::Properties;
+use tokio::time::Instant;
 use types::{QueueId, ShortStr};
 
 use super::{FoundMessage, NOT_FOUND, SearchCursor};
@@ -19,6 +22,9 @@ use crate::{AdminError, Broker, failure::Failure};
 const APPLICATION_PROPERTIES: &[u8] = &[0x00, 0x53, 0x74];
 /// The place after all ready messages.
 const FIRST_DELAYED: Place = Place::Ready(u64::MAX);
+
+/// A page ends after this time, since a long selector may take milliseconds for each message.
+const PAGE_TIME: Duration = Duration::from_millis(200);
 
 /// A checked search in one queue.
 #[derive(Debug)]
@@ -75,11 +81,12 @@ impl Broker {
         let cursor = |place| SearchCursor { queue, end, place };
         let next = listed.next_place.map(|place| cursor(if is_new(place) { FIRST_DELAYED } else { place }));
         let mut page = FoundPage { next, ..FoundPage::default() };
+        let began = Instant::now();
         for (place, record) in listed.places.into_iter().zip(listed.records) {
             if is_new(place) {
                 continue;
             }
-            if page.messages.len() == most {
+            if page.messages.len() == most || (page.examined > 0 && began.elapsed() > PAGE_TIME) {
                 page.next = Some(cursor(place));
                 break;
             }

@@ -120,10 +120,18 @@ impl Holder {
         let part = RoutePart { group: target.group, queues: vec![target.queue], special: Vec::new() };
         let mut batch = Batch::new(target.group);
         let dies_in = self.name_if_dead_lettering(target.queue);
-        for Held { stored, .. } in held {
+        let machine = self.services.metadata().read();
+        let of_source = machine.queue_by_id(self.queue).and_then(|queue| machine.effective_queue(queue).message_ttl_ms);
+        drop(machine);
+        for Held { stored, got } in held {
             let stamp = self.services.senders().passed_on(&stored.stamp, "moved", self.name.as_bytes());
             // Invalid options were refused when the message was published.
-            let options = options::for_queues(&stored.view().options().unwrap_or_default());
+            let mut options = options::for_queues(&stored.view().options().unwrap_or_default());
+            if let (Some(own_ms), Some(left_ms)) = (options.ttl_ms, got.ttl_ms) {
+                // The source's limit may have been the shorter one, and does not go with the message.
+                let passed_ms = of_source.unwrap_or(u64::MAX).min(own_ms).saturating_sub(left_ms);
+                options.ttl_ms = Some(own_ms - passed_ms);
+            }
             let mut meta = stored.meta(&stamp);
             // With its old history, a message that takes the same way again would be dropped as a dead-letter cycle.
             if let Some(name) = &dies_in

@@ -128,8 +128,13 @@ impl Account {
         !self.state.lock().counted.is_empty()
     }
 
-    pub(crate) fn room(&self) -> Room {
-        self.state.lock().storage.as_ref().map_or(Room::Free, Storage::room)
+    pub(crate) fn room(&self, is_transacted_worker: bool) -> Room {
+        self.state.lock().storage.as_ref().map_or(Room::Free, |storage| storage.room_for(is_transacted_worker))
+    }
+
+    /// Returns what the stored bytes consist of, and whether they fill their quota.
+    pub(super) fn stored_parts(&self) -> Option<(queue::StoredParts, bool)> {
+        self.state.lock().storage.as_ref().map(|storage| (storage.parts, storage.room() == Room::Full))
     }
 
     /// Returns whether the stored bytes exceed their limit by half.
@@ -143,9 +148,10 @@ impl Account {
     }
 
     /// Returns the reason that publishers are told, if the quota of stored bytes is full.
-    pub(crate) fn block_reason(&self) -> Option<ShortStr> {
+    pub(crate) fn block_reason(&self, is_transacted_worker: bool) -> Option<ShortStr> {
         let state = self.state.lock();
-        let Storage { quota, limit, .. } = state.storage.as_ref().filter(|storage| storage.room() == Room::Full)?;
+        let Storage { quota, limit, .. } =
+            state.storage.as_ref().filter(|storage| storage.room_for(is_transacted_worker) == Room::Full)?;
         Some(ShortStr::truncated(&format!("the limit {} ({limit}) of {} is reached", quota.as_str(), self.tenant)))
     }
 

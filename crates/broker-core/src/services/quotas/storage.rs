@@ -6,6 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use metadata::Quota;
+use queue::StoredParts;
 use tokio::time::Instant;
 use types::QueueId;
 
@@ -32,6 +33,7 @@ pub(super) struct Storage {
     pub(super) quota: Quota,
     pub(super) limit: u64,
     pub(super) stored: u64,
+    pub(super) parts: StoredParts,
     /// The queues that its clients have published to, each with the number of rounds since then.
     pub(super) fed: BTreeMap<QueueId, usize>,
     /// The bytes admitted in each round, the current one first.
@@ -52,6 +54,7 @@ impl Storage {
             quota,
             limit,
             stored: 0,
+            parts: StoredParts::default(),
             fed: BTreeMap::new(),
             admitted: [0; WINDOW],
             nodes: 1,
@@ -62,7 +65,13 @@ impl Storage {
     }
 
     pub(super) fn room(&self) -> Room {
-        let free = self.limit.saturating_sub(self.stored);
+        self.room_for(false)
+    }
+
+    /// A worker that publishes in its transactions may exceed the limit by half, since only its commits free anything.
+    pub(super) fn room_for(&self, is_transacted_worker: bool) -> Room {
+        let reserve = if is_transacted_worker { self.limit / 2 } else { 0 };
+        let free = self.limit.saturating_add(reserve).saturating_sub(self.stored);
         if free <= self.limit / FULL_DIVISOR {
             Room::Full
         } else if self.rounds_to_wait > 0 || self.admitted.iter().sum::<u64>().saturating_mul(self.nodes) >= free {

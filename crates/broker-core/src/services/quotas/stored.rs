@@ -3,6 +3,7 @@
 //! ```text
 //! FED:    queue u64 | user, or nothing for a connection
 //! STORED: group u32 | 'v' vhost, or 'q' queue u64, or nothing, which says that the group has a leader
+//!         group u32 | 'p' | part u8 | one of those two names, for each part of the size but the messages
 //! ```
 
 use std::{
@@ -12,6 +13,7 @@ use std::{
 
 use bytes::{Buf, Bytes};
 use metadata::Tenant;
+use queue::{STORED_PARTS, StoredParts};
 use types::{GroupId, NodeId, QueueId, ShortStr};
 
 use super::{
@@ -78,6 +80,14 @@ fn update(account: &Account, wanted: &Wanted, totals: &Gauges, nodes: u64) {
         Some(vhost) => totals.get(&vhost_name(vhost)[..]).copied().unwrap_or(0),
         None => storage.measure_fed(size_of),
     };
+    let names: Vec<Vec<u8>> = match account.whole_vhost() {
+        Some(vhost) => vec![vhost_name(vhost)],
+        None => storage.fed.keys().map(|queue| queue_name(*queue).to_vec()).collect(),
+    };
+    for part in 1..STORED_PARTS.len() {
+        storage.parts[part] = names.iter().filter_map(|name| totals.get(&part_name(part, name)[..])).sum();
+    }
+    storage.parts[0] = stored.saturating_sub(storage.parts[1..].iter().sum());
     let was_full = storage.room() == Room::Full;
     storage.measured(stored, nodes);
     if !was_full && storage.room() == Room::Full && storage.is_log_due() {
@@ -87,6 +97,7 @@ fn update(account: &Account, wanted: &Wanted, totals: &Gauges, nodes: u64) {
             connection,
             limit = storage.quota.as_str(),
             stored_bytes = stored,
+            parts = ?BTreeMap::from_iter(STORED_PARTS.into_iter().zip(storage.parts).filter(|(_, bytes)| *bytes > 0)),
             "a quota is full, its publishers are blocked"
         );
     }
@@ -120,26 +131,35 @@ impl Wanted {
         if self.vhosts.is_empty() && self.queues.is_empty() {
             return;
         }
-        let mut by_vhost: BTreeMap<&ShortStr, u64> = BTreeMap::new();
-        let mut page = backend.groups.stored_bytes(group, None);
-        while let Some(&(last, _)) = page.last() {
-            for (id, bytes) in page.into_iter().filter(|(_, bytes)| *bytes > 0) {
-                if self.queues.contains(&id) {
-                    gauges.insert(named(&queue_name(id)), bytes);
+        let mut by_vhost: BTreeMap<&ShortStr, StoredParts> = BTreeMap::new();
+        let mut add = |name: &[u8], parts: &StoredParts| {
+            raise(gauges, named(name), parts.iter().sum());
+            (1..parts.len()).for_each(|part| raise(gauges, named(&part_name(part, name)), parts[part]));
+        };
+        let mut page = backend.groups.sizes(group, None);
+        while let Some(last) = page.last().map(|size| size.queue) {
+            for size in page.into_iter().filter(|size| size.stored != StoredParts::default()) {
+                if self.queues.contains(&size.queue) {
+                    add(&queue_name(size.queue), &size.stored);
                 }
                 if let Some(vhost) =
-                    backend.metadata.read().queue_by_id(id).and_then(|queue| self.vhosts.get(&queue.vhost))
+                    backend.metadata.read().queue_by_id(size.queue).and_then(|queue| self.vhosts.get(&queue.vhost))
                 {
-                    *by_vhost.entry(vhost).or_default() += bytes;
+                    let sums = by_vhost.entry(vhost).or_default();
+                    sums.iter_mut().zip(size.stored).for_each(|(sum, bytes)| *sum += bytes);
                 }
             }
             if slice.is_over() {
                 slice.pass().await;
             }
-            page = backend.groups.stored_bytes(group, Some(last));
+            page = backend.groups.sizes(group, Some(last));
         }
-        gauges.extend(by_vhost.into_iter().map(|(vhost, bytes)| (named(&vhost_name(vhost)), bytes)));
+        by_vhost.iter().for_each(|(vhost, parts)| add(&vhost_name(vhost), parts));
     }
+}
+
+fn part_name(part: usize, name: &[u8]) -> Vec<u8> {
+    [&[b'p', u8::try_from(part).unwrap_or(u8::MAX)], name].concat()
 }
 
 /// Returns the user, if the account is that of all the user's connections.

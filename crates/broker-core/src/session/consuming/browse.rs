@@ -20,7 +20,7 @@ use crate::failure::Failure;
 
 /// Returns the step that reads a page.
 pub(crate) fn browse(cx: &mut Context<'_, impl Protocol>, browse: Browse) -> Result<Step, Failure> {
-    let (queue, place) = readable(cx, &LastQueue::default(), &browse.queue, "browsing")?;
+    let (queue, place) = readable(cx, &LastQueue::default(), &browse.queue, crate::QueueUse::Browse, "browsing")?;
     Ok(Step::Browse(place, Browse { queue, ..browse }))
 }
 

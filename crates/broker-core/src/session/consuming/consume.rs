@@ -24,7 +24,7 @@ use super::{
     view::SenderView,
 };
 use crate::{
-    Holding,
+    Holding, QueueUse,
     failure::{self, Failure},
     holdings::table_bytes,
     listing::{Held, encoded},
@@ -48,16 +48,12 @@ impl Consuming {
             return self.consume_replies(cx, endpoint, consume);
         }
         let name = last_queue.unless_named(&consume.queue)?;
-        cx.shared.client.check_readable(&name)?;
+        let user = cx.shared.client.check_use(&name, QueueUse::Take)?;
         cx.shared.client.check_holdings()?;
-        if name == metadata::STATE_QUEUE {
-            return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
-        }
+        cx.shared.client.note_consumer();
         let (place, settings, is_stream) = {
             let machine = cx.shared.client.services.metadata().read();
-            let queue = machine
-                .queue_for(&cx.shared.client.vhost, &name, cx.shared.client.id)
-                .map_err(|why| Failure::from_metadata(&why))?;
+            let queue = QueueUse::Take.find(&machine, &cx.shared.client.vhost, &name, user)?;
             (Place { queue: queue.id, group: queue.address() }, machine.effective_queue(queue), queue.is_stream())
         };
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.client.vhost)?;

@@ -27,15 +27,21 @@ use super::{
     view::SenderView,
 };
 use crate::{
+    QueueUse,
     failure::{self, Failure},
     statistics::Count,
 };
+
+/// A channel looks for deleted queues among those that it has fetched from only when they are more than this.
+const REMEMBERED_MIN: usize = 64;
 
 /// What a channel knows of the messages that it has fetched.
 #[derive(Debug, Default)]
 pub(crate) struct Gets {
     /// The last number of each queue.
     last: BTreeMap<QueueId, u64>,
+    /// The size of `last` when its deleted queues were last removed.
+    kept: usize,
     /// A message that came again before the answer that it belongs to.
     early: Option<(QueueId, Got, Bytes)>,
 }
@@ -47,10 +53,8 @@ pub(crate) fn get(
     last_queue: &LastQueue,
     get: &Get,
 ) -> Result<Step, Failure> {
-    let (name, place) = readable(cx, last_queue, &get.queue, "basic.get")?;
-    if name == metadata::STATE_QUEUE {
-        return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
-    }
+    let (name, place) = readable(cx, last_queue, &get.queue, QueueUse::Take, "basic.get")?;
+    cx.shared.client.note_consumer();
     endpoint.holds_in(place.group);
     Ok(Step::Get(Getting { place, name, no_ack: get.no_ack, is_again: false, label_waits: 0 }))
 }
@@ -61,7 +65,7 @@ pub(crate) fn purge(
     last_queue: &LastQueue,
     purge: &Purge,
 ) -> Result<Step, Failure> {
-    let (name, place) = readable(cx, last_queue, &purge.queue, "queue.purge")?;
+    let (name, place) = readable(cx, last_queue, &purge.queue, QueueUse::Purge, "queue.purge")?;
     Ok(Step::Purge { place, name, no_wait: purge.no_wait, is_again: false })
 }
 
@@ -137,6 +141,11 @@ impl Consuming {
     fn note_got(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, place: Place, seq: u64) {
         self.gets.early = None;
         let last = self.gets.last.insert(place.queue, seq).unwrap_or(0);
+        if last == 0 && self.gets.last.len() > 2 * self.gets.kept + REMEMBERED_MIN {
+            let machine = cx.shared.client.services.metadata().read();
+            self.gets.last.retain(|queue, _| machine.queue_by_id(*queue).is_some());
+            self.gets.kept = self.gets.last.len();
+        }
         if seq > last + 1 {
             give_back(cx, endpoint, place, SeqRange { first: last + 1, last: seq - 1 });
         }
@@ -218,7 +227,14 @@ impl Consuming {
             match step {
                 Some(Step::Get(getting)) if getting.place.queue == place.queue => {
                     let DeliveredRecord { record, redelivered, delivery_count, is_lost, .. } = message;
-                    let got = Got { seq, message: MessageRef::default(), redelivered, delivery_count, remaining: 0 };
+                    let got = Got {
+                        seq,
+                        message: MessageRef::default(),
+                        redelivered,
+                        delivery_count,
+                        remaining: 0,
+                        ttl_ms: None,
+                    };
                     // After a lost answer it may be the message that was given back.
                     self.gets.early = (!is_lost && !getting.is_again).then_some((place.queue, got, record));
                 }
@@ -257,14 +273,13 @@ pub(super) fn readable(
     cx: &mut Context<'_, impl Protocol>,
     last_queue: &LastQueue,
     name: &ShortStr,
+    purpose: QueueUse,
     method: &str,
 ) -> Result<(ShortStr, Place), Failure> {
     let name = last_queue.unless_named(name)?;
-    cx.shared.client.check_readable(&name)?;
+    let user = cx.shared.client.check_use(&name, purpose)?;
     let machine = cx.shared.client.services.metadata().read();
-    let queue = machine
-        .queue_for(&cx.shared.client.vhost, &name, cx.shared.client.id)
-        .map_err(|why| Failure::from_metadata(&why))?;
+    let queue = purpose.find(&machine, &cx.shared.client.vhost, &name, user)?;
     if queue.is_stream() {
         let named = failure::queue(&name, &cx.shared.client.vhost);
         return Err(Failure::not_implemented(format!("{method} not supported by stream queues {named}")));

@@ -4,6 +4,7 @@
 //! A prefetch says how many messages a client may hold, not how large they are. The queue's leader keeps them until
 //! they are asked for, so that a slow client costs this node a few megabytes, and never all that its prefetch allows.
 
+use bytes::Bytes;
 use queue::Command;
 use replication::Pace;
 use types::SeqRange;
@@ -20,6 +21,8 @@ use super::{
 const PAUSE_ABOVE: usize = 8 * 1024 * 1024;
 /// So little must wait before more is asked for. Unit: bytes.
 const ASK_BELOW: usize = PAUSE_ABOVE / 2;
+/// What may wait while the node is short of memory, though always one message. Unit: bytes.
+const SHORT_BYTES: usize = 128 * 1024;
 /// Greater than all sequence numbers that come.
 const LAST: u64 = u64::MAX - 1;
 
@@ -61,8 +64,8 @@ impl Supply {
     }
 
     /// Returns whether it is time to ask the leader for more, once for each part.
-    pub(crate) fn asks(&mut self) -> bool {
-        let asks = self.has_more && !self.is_asked && self.bytes < ASK_BELOW;
+    pub(crate) fn asks(&mut self, is_short: bool) -> bool {
+        let asks = self.has_more && !self.is_asked && self.bytes < if is_short { 1 } else { ASK_BELOW };
         self.is_asked |= asks;
         asks
     }
@@ -73,16 +76,55 @@ impl Consuming {
     pub(crate) fn ask_for_more(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32) {
         let key = endpoint.key(number);
         let Some(consumer) = self.consumers.get_mut(number) else { return };
+        let is_short = shared.client.services.pressure().is_short();
+        if is_short {
+            let dropped = consumer.drop_read_ahead();
+            self.waiting -= dropped;
+            if dropped > 0 {
+                shared.client.services.groups().pace(consumer.group, key, consumer.queue, Pace::Pause);
+            }
+        }
         consumer.charge_waiting();
         consumer.read_on(shared, endpoint, number);
-        if consumer.supply.asks() {
+        if consumer.supply.asks(is_short) {
             let (group, next) = (consumer.group, consumer.last_seq + 1);
             shared.client.services.groups().pace(group, key, consumer.queue, Pace::From(next));
+        }
+    }
+
+    /// Drops the messages that wait for all consumers, as far as their queues can send them again.
+    pub(crate) fn drop_all_read_ahead(&mut self, shared: &Shared, endpoint: &Endpoint) {
+        let waiting = self.consumers.iter().filter(|(_, consumer)| consumer.waiting.len() > 1);
+        for number in waiting.map(|(number, _)| number).collect::<Vec<_>>() {
+            self.ask_for_more(shared, endpoint, number);
         }
     }
 }
 
 impl Consumer {
+    /// Drops the last messages that wait, so that they are asked for again. Returns their number.
+    fn drop_read_ahead(&mut self) -> usize {
+        let before = self.waiting.len();
+        // A gap is a message that was settled here, which must not be awaited again.
+        while self.is_held()
+            && self.stop.is_none()
+            && self.supply.bytes > SHORT_BYTES
+            && self.waiting.len() > 1
+            && self.waiting.back().is_some_and(|last| last.seq == self.last_seq)
+            && let Some(last) = self.waiting.pop_back()
+        {
+            self.supply.remove(last.message.record.len());
+            self.supply.has_more = true;
+            self.last_seq -= 1;
+        }
+        let dropped = before - self.waiting.len();
+        if dropped > 0 {
+            // The records of one entry share its memory.
+            self.waiting.iter_mut().for_each(|kept| kept.message.record = Bytes::copy_from_slice(&kept.message.record));
+        }
+        dropped
+    }
+
     /// Counts the messages that wait against the client.
     pub(crate) fn charge_waiting(&mut self) {
         self.waiting_charge.set(self.supply.bytes());
@@ -132,14 +174,14 @@ mod tests {
     #[test]
     fn more_is_asked_for_once_when_there_is_room() {
         let mut supply = Supply::default();
-        assert!(!supply.asks(), "the leader sends by itself");
+        assert!(!supply.asks(false), "the leader sends by itself");
         supply.add(ASK_BELOW);
         assert!(!supply.came(true), "it waits already");
-        assert!(!supply.asks());
+        assert!(!supply.asks(false));
         supply.remove(1);
-        assert!(supply.asks() && !supply.asks());
-        assert!(!supply.came(true) && supply.asks(), "that was not all");
-        assert!(!supply.came(false) && !supply.asks());
+        assert!(supply.asks(false) && !supply.asks(false));
+        assert!(!supply.came(true) && supply.asks(false), "that was not all");
+        assert!(!supply.came(false) && !supply.asks(false));
     }
 
     #[test]
@@ -149,8 +191,8 @@ mod tests {
         assert!(!supply.came(false));
         supply.add(1);
         assert!(supply.came(false) && supply.came(false), "a new leader has not heard it");
-        assert!(!supply.asks());
+        assert!(!supply.asks(false));
         supply.remove(PAUSE_ABOVE);
-        assert!(supply.asks());
+        assert!(supply.asks(false));
     }
 }

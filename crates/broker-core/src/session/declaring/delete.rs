@@ -1,6 +1,5 @@
 //! Deletes a queue: from its machine first, which knows whether it is in use, then from metadata.
 
-use auth::{Access, Kind};
 use metadata::{Refusal as MetadataRefusal, Resource};
 use queue::{Refusal, Reply};
 
@@ -8,7 +7,7 @@ use super::{
     super::{Protocol, Response, caller::Caller, endpoint::Endpoint, request::DeleteQueue, shared::Context},
     Declaring, Deleting, Place, Step,
 };
-use crate::{failure::Failure, names, services::Turnover};
+use crate::{FailureKind, QueueUse, failure::Failure, names, services::Turnover};
 
 impl Declaring {
     /// Deletes a queue. One that is not there counts as deleted.
@@ -20,19 +19,18 @@ impl Declaring {
         delete: &DeleteQueue,
     ) -> Result<(), Failure> {
         let name = names::stripped(&self.last_queue.unless_named(&delete.queue)?);
-        cx.shared.client.check(Access::Configure, Kind::Queue, &name)?;
-        let looked_up = {
+        let user = cx.shared.client.check_use(&name, QueueUse::Control)?;
+        let found = {
             let machine = cx.shared.client.services.metadata().read();
-            let queue = machine.queue_for(&cx.shared.client.vhost, &name, cx.shared.client.id);
+            let queue = QueueUse::Control.find(&machine, &cx.shared.client.vhost, &name, user);
             queue.map(|queue| Place { queue: queue.id, group: queue.address() })
         };
-        let place = match looked_up {
-            Ok(place) => place,
-            Err(MetadataRefusal::NotFound(_)) if cx.knows_all => {
+        let place = match found {
+            Err(failure) if failure.kind == FailureKind::NotFound && cx.knows_all => {
                 endpoint.answer(cx, delete.no_wait, Response::QueueDeleted(0));
                 return Ok(());
             }
-            Err(refusal) => return Err(Failure::from_metadata(&refusal)),
+            found => found?,
         };
         let DeleteQueue { if_unused, if_empty, no_wait, .. } = *delete;
         let step = Step::Delete(Deleting { place, name, if_unused, if_empty, no_wait, is_again: false });

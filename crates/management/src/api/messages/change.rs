@@ -7,15 +7,12 @@ use axum::{
     extract::{ConnectInfo, State},
     http::StatusCode,
 };
-use broker_core::{ClientError, FoundMessage, Moved};
+use broker_core::{ClientError, FoundMessage, Moved, QueueUse};
 use serde::Deserialize;
 use serde_json::json;
 use types::{QueueId, ShortStr};
 
-use super::{
-    cut,
-    search::{Scan, usable_queue},
-};
+use super::{cut, search::Scan};
 use crate::{
     api::{audit::with_detail, body::Body, caller::Caller, path::Names},
     app::App,
@@ -84,7 +81,7 @@ pub(super) async fn move_to(
     let run = Run::begin(&app, &caller, &peer, &names, &order).await?;
     let to = short("the queue's name", order.to.as_deref().ok_or_else(|| Failure::bad_request("to is required"))?)?;
     caller.may_move_to(&app, run.vhost, &to).await?;
-    let target = usable_queue(&app, run.vhost, &to)?;
+    let target = caller.find_queue(&app, QueueUse::Take, run.vhost, &to)?;
     if target == run.scan.queue {
         return Err(Failure::bad_request("the messages are in that queue already"));
     }
@@ -196,7 +193,7 @@ impl<'a> Run<'a> {
 
     async fn check_origin(&self, name: &ShortStr) -> Result<QueueId, &'static str> {
         self.caller.may_move_to(self.app, self.vhost, name).await.map_err(|_| "access refused")?;
-        match usable_queue(self.app, self.vhost, name) {
+        match self.caller.find_queue(self.app, QueueUse::Take, self.vhost, name) {
             Ok(queue) if queue == self.scan.queue => Err("already in its queue"),
             Ok(queue) => Ok(queue),
             Err(failure) if failure.status == StatusCode::NOT_FOUND => Err("queue not found"),

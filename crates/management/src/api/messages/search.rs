@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
-use auth::{Access, Kind};
 use axum::{
     extract::{Query, State},
     http::StatusCode,
 };
-use broker_core::{FoundMessage, Search, SearchCursor};
-use metadata::STATE_QUEUE;
+use broker_core::{FoundMessage, QueueUse, Search, SearchCursor};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::Instant;
@@ -54,13 +52,12 @@ impl Scan {
     pub(super) async fn begin(
         app: &App,
         caller: &Caller,
-        [vhost, name]: &[ShortStr; 2],
+        names: &[ShortStr; 2],
         selector: &str,
         cursor: Option<&str>,
         wanted: usize,
     ) -> Result<Self, Failure> {
-        caller.may(app, Access::Read, Kind::Queue, (vhost, name)).await?;
-        let queue = usable_queue(app, vhost, name)?;
+        let queue = caller.use_queue(app, QueueUse::Take, names).await?;
         if wanted == 0 {
             return Err(Failure::bad_request("count must be at least 1"));
         }
@@ -85,14 +82,6 @@ impl Scan {
         self.cursor = page.next;
         Ok(page.messages)
     }
-}
-
-/// Returns the id of a queue, unless it is exclusive or has the state of MQTT.
-pub(super) fn usable_queue(app: &App, vhost: &ShortStr, name: &ShortStr) -> Result<QueueId, Failure> {
-    if *name == STATE_QUEUE {
-        return Err(Failure::bad_request("this queue has the state of MQTT: use `quorate ctl mqtt`"));
-    }
-    app.broker.check_unlocked(vhost, name).map_err(refused)
 }
 
 pub(super) async fn list(
