@@ -1,7 +1,7 @@
 //! A library between a node and its kernel, which makes the node's wall clock wrong, its syncs slow or failing, and
 //! one of its files unreadable.
 //!
-//! It is loaded before the C library (`LD_PRELOAD`) and takes the place of `clock_gettime`, `fsync`, `fdatasync`, and
+//! It is loaded before the C library (`LD_PRELOAD`) and takes the place of `clock_gettime`, `time`, `fsync`, `fdatasync`, and
 //! the functions that read files (`reads`).
 //! What it does is in a file that the environment variable [`VARIABLE`] names, and that whoever makes the faults shares
 //! with it. The file holds the [`Orders`] and can be written to at any time; without it these functions do what the C
@@ -110,6 +110,23 @@ pub unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) ->
         shift(unsafe { &mut *time }, orders.clock_offset.load(Relaxed));
     }
     result
+}
+
+/// Tells the time as `time(2)` does, by the shifted wall clock. RocksDB dates its files with it.
+///
+/// # Safety
+/// As there: `out` must be null, or a place for a `time_t`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn time(out: *mut libc::time_t) -> libc::time_t {
+    let mut now = timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: `now` is a place for a `timespec`, and `out` is as the caller has promised.
+    unsafe {
+        clock_gettime(libc::CLOCK_REALTIME, &raw mut now);
+        if let Some(out) = out.as_mut() {
+            *out = now.tv_sec;
+        }
+    }
+    now.tv_sec
 }
 
 fn shift(time: &mut timespec, offset: i64) {

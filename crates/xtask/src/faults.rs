@@ -126,13 +126,18 @@ pub fn run(args: &FaultsArgs) -> Result<()> {
     start(&root, args)
 }
 
-fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
+/// Builds the library of [`SHIM`], and returns its path.
+pub(crate) fn build_shim(root: &Path) -> Result<PathBuf> {
     cargo::run(root, &["build", "--release", "--locked", "--manifest-path", SHIM])?;
+    Ok(paths::target()?.join("release/libshim.so"))
+}
+
+fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
+    let shim = build_shim(root)?;
     let broker = match &args.broker {
         Some(broker) => path::absolute(broker)?,
         None => cargo::binary(cargo::BROKER)?,
     };
-    let shim = paths::target()?.join("release/libshim.so");
     let mut command = Command::new(cargo::binary("faults")?);
     command.current_dir(root).arg("--broker").arg(broker).arg("--shim").arg(shim);
     command.args(["--seed", &args.seed.to_string(), "--seconds", &args.seconds.to_string()]);

@@ -36,6 +36,7 @@ mod shared_target;
 pub mod shell;
 mod shipped;
 pub mod sim;
+pub mod soak;
 pub mod test;
 pub mod tidy;
 mod tools;

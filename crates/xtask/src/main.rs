@@ -42,6 +42,8 @@ enum Task {
     Openstack(openstack::OpenStackArgs),
     /// Faults of networks, disks and processes under load, on clusters of their own
     Faults(faults::FaultsArgs),
+    /// Weeks of churn on three nodes with a fast clock; fails if anything grows
+    Soak(xtask::soak::SoakArgs),
     /// Nodes, clients, a network and disks that fail, all from one seed
     Sim(sim::SimArgs),
     /// The Helm chart: what it renders, and its pods as processes of this machine
@@ -66,6 +68,7 @@ fn main() -> ExitCode {
         Task::Bench(args) => bench::run(&args),
         Task::Openstack(args) => openstack::run(args),
         Task::Faults(args) => faults::run(&args),
+        Task::Soak(args) => xtask::soak::run(&args),
         Task::Sim(args) => sim::run(&args),
         Task::Chart(args) => chart::run(&args),
         Task::Fuzz(args) => fuzz::run(&args),

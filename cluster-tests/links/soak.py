@@ -1,0 +1,277 @@
+"""The soak test: three nodes under a churn of all that has a name or a lifetime, with restarts and a fast wall clock.
+
+Live data stays constant, so nothing that is recorded may grow. `cargo xtask soak` runs it.
+"""
+
+import argparse
+import contextlib
+import ctypes
+import json
+import mmap
+import os
+import random
+import shutil
+import socket
+import statistics
+import sys
+import time
+import urllib.request
+from pathlib import Path
+
+import pika
+from brokers import HOST, PORTS, Cluster, until
+from device import text
+from pika.adapters.blocking_connection import BlockingChannel
+
+HOUR_NS = 3600 * 10**9
+# The wall clock gains an hour in each round. After this many rounds, one node is restarted.
+ROUNDS_PER_RESTART = 8
+ROUND_S = 9.0
+GROWTH_MAX = 1.05
+QUORUM = {"x-queue-type": "quorum"}
+# Data that only waits: bodies small enough to lie in RocksDB's tables, and more busy queues than have a history.
+WAITING_MESSAGES, WAITING_SIZE = 8000, 3500
+BUSY_QUEUES = 3000
+HISTORIES_MAX = 1000
+
+Sample = dict[str, float]
+
+
+class Soak:
+    """The cluster, its clock, and the load."""
+
+    def __init__(self, folder: Path, shim: Path) -> None:
+        self.cluster = Cluster(folder, 3, "storage.scrub_interval_hours = 1")
+        self.mqtt = {name: next(PORTS) for name in self.cluster.ports}
+        for name, port in self.mqtt.items():
+            with (folder / f"{name}.toml").open("a") as settings:
+                settings.write(f'\nlisten.mqtt = "{HOST}:{port}"\n')
+        orders = folder / "orders"
+        orders.write_bytes(bytes(mmap.PAGESIZE))
+        with orders.open("r+b") as file:
+            self.offset_ns = ctypes.c_int64.from_buffer(mmap.mmap(file.fileno(), 0))
+        self.variables = {"LD_PRELOAD": str(shim), "QUORATE_FAULTS_SHIM": str(orders)}
+        self.random = random.Random(1)
+        self.rounds = 0
+
+    def start(self, *names: str) -> None:
+        self.cluster.launch(*names, **self.variables)
+        self.cluster.start()
+
+    def connect(self, vhost: str = "/", user: str = "guest") -> pika.BlockingConnection:
+        port = self.cluster.ports[self.node()]["amqp"]
+        login = pika.PlainCredentials(user, "guest")
+        return pika.BlockingConnection(pika.ConnectionParameters(HOST, port, vhost, login, heartbeat=0))
+
+    def node(self) -> str:
+        return f"n{self.rounds % 3 + 1}"
+
+    def fill(self) -> None:
+        """Makes the data that stays."""
+        with self.connect() as connection:
+            channel = confirming(connection)
+            channel.queue_declare("waiting", durable=True, arguments=QUORUM)
+            for _ in range(WAITING_MESSAGES):
+                channel.basic_publish("", "waiting", self.random.randbytes(WAITING_SIZE))
+            for number in range(BUSY_QUEUES):
+                channel.queue_declare(f"busy{number}", durable=True, arguments=QUORUM | {"x-max-length": 1})
+                channel.queue_bind(f"busy{number}", "amq.fanout")
+            channel.queue_declare("dead", durable=True, arguments=QUORUM | {"x-max-length": 100})
+            dying = {"x-message-ttl": 600_000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
+            channel.queue_declare("dying", durable=True, arguments=QUORUM | dying)
+            keys = {"x-message-deduplication": True, "x-cache-size": 1000, "x-cache-ttl": 7_200_000}
+            channel.queue_declare("keys", durable=True, arguments=QUORUM | keys)
+            channel.queue_declare("groups", durable=True, arguments=QUORUM | {"x-message-groups": "ordered"})
+            retention = {"x-queue-type": "stream", "x-max-age": "4h", "x-stream-max-segment-size-bytes": 50_000}
+            channel.queue_declare("stream", durable=True, arguments=retention)
+
+    def churn(self) -> None:
+        """Makes one of each thing under a new name, uses it, and deletes it or leaves it to expire."""
+        name = f"r{self.rounds}"
+        api = self.cluster.api
+        api("PUT", f"vhosts/{name}")
+        api("PUT", f"users/{name}", {"password": "guest", "tags": ""})
+        api("PUT", f"permissions/{name}/{name}", {"configure": ".*", "write": ".*", "read": ".*"})
+        api("PUT", f"policies/{name}/{name}", {"pattern": "", "definition": {"max-length": 50}})
+        api("PUT", f"vhost-limits/{name}/max-publish-rate", {"value": 100_000})
+        with self.connect(name, name) as connection:
+            self.use_tenant(connection)
+        api("DELETE", f"vhosts/{name}")
+        api("DELETE", f"users/{name}")
+        with self.connect() as connection:
+            self.use_lasting_queues(confirming(connection), name)
+        self.use_device(name)
+
+    def use_tenant(self, connection: pika.BlockingConnection) -> None:
+        for number in range(5):
+            channel = connection.channel()
+            channel.exchange_declare(f"e{number}", "topic", auto_delete=True)
+            exclusive = channel.queue_declare("", exclusive=True).method.queue
+            durable = channel.queue_declare(f"q{number}", durable=True).method.queue
+            for queue in exclusive, durable:
+                channel.queue_bind(queue, f"e{number}", f"{self.rounds}.#")
+            channel.tx_select()
+            for _ in range(10):
+                channel.basic_publish(f"e{number}", str(self.rounds), b"x")
+            channel.tx_commit()
+            take(channel, durable, 10)
+            channel.tx_commit()
+            channel.close()
+
+    def use_lasting_queues(self, channel: BlockingChannel, name: str) -> None:
+        channel.queue_declare(name, durable=True, arguments=QUORUM | {"x-expires": 5_400_000})
+        channel.basic_publish("amq.fanout", "", b"x")
+        for number in range(20):
+            headers = {"x-deduplication-header": f"{name}-{number}", "group-id": f"{name}-{number}"}
+            for queue in name, "dying", "keys", "groups", "stream":
+                channel.basic_publish("", queue, bytes(1000), pika.BasicProperties(headers=headers))
+        for queue in "keys", "groups":
+            take(channel, queue, 20)
+        # Enough for RocksDB to flush and compact between two restarts.
+        for _ in range(4):
+            channel.basic_publish("", name, bytes(1 << 20))
+
+    def use_device(self, name: str) -> None:
+        """Leaves an MQTT 5 session with a subscription, and a retained message. Both expire after an hour."""
+        hour = (3600).to_bytes(4, "big")
+        login = text(name) + text("guest") + text("guest")
+        packets = [
+            (0x10, text("MQTT") + b"\x05\xc0\0\0\x05\x11" + hour + login),
+            (0x82, b"\0\x01\0" + text(f"{name}/in") + b"\x01"),
+            (0x33, text(f"{name}/out") + b"\0\x02\x05\x02" + hour + b"x"),
+        ]
+        with socket.create_connection((HOST, self.mqtt[self.node()]), 60) as device, device.makefile("rb") as reader:
+            for kind, body in packets:
+                device.sendall(bytes([kind, len(body)]) + body)
+                answer, length = reader.read(2)
+                assert answer != 0xE0, f"the device was disconnected: {reader.read(length)!r}"
+                reader.read(length)
+
+    def run_round(self) -> None:
+        begun = time.monotonic()
+        self.churn()
+        self.rounds += 1
+        self.offset_ns.value += HOUR_NS
+        time.sleep(max(1.0, begun + ROUND_S - time.monotonic()))
+
+    def restart_and_measure(self) -> Sample:
+        """Measures the node that has run longest, and restarts it: every other time by a kill."""
+        turn = self.rounds // ROUNDS_PER_RESTART
+        name = f"n{turn % 3 + 1}"
+        sample = self.measure(name)
+        if turn % 2:
+            self.cluster.kill(name)
+        else:
+            self.cluster.stop(name)
+        self.start(name)
+        return sample | {"restart_cpu_s": cpu_s(self.cluster.processes[name].pid)}
+
+    def measure(self, name: str) -> Sample:
+        process = Path(f"/proc/{self.cluster.processes[name].pid}")
+        port = self.cluster.ports[name]["http"]
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://{HOST}:{port}/metrics", timeout=60) as page:
+            series = [line.rsplit(" ", 1) for line in page.read().decode().splitlines() if line[:1].isalpha()]
+
+        def total(metric: str) -> float:
+            return sum(float(value) for key, value in series if key.split("{")[0] == metric)
+
+        return {
+            "heap_kib": field(process / "status", "RssAnon"),
+            "descriptors": len(list((process / "fd").iterdir())),
+            "threads": field(process / "status", "Threads"),
+            "disk_bytes": sum(map(allocated, (self.cluster.folder / name).rglob("*"))),
+            "written_bytes": field(process / "io", "write_bytes"),
+            "compacted_bytes": total("quorate_storage_compaction_write_bytes_total"),
+            "metric_series": len(series),
+            "checkpoint_bytes": total("quorate_replication_checkpoint_bytes"),
+        }
+
+    def share_with_history(self) -> float:
+        """Returns the share of some busy queues whose past was kept, although nobody has asked for it."""
+        numbers = range(0, BUSY_QUEUES, BUSY_QUEUES // 100)
+        kept = 0
+        for number in numbers:
+            queue = self.cluster.api("GET", f"queues/%2F/busy{number}?msg_rates_age=3600&msg_rates_incr=60")
+            kept += len({one["sample"] for one in queue["message_stats"]["publish_details"]["samples"]}) > 3
+        return kept / len(numbers)
+
+
+def confirming(connection: pika.BlockingConnection) -> BlockingChannel:
+    channel = connection.channel()
+    channel.confirm_delivery()
+    return channel
+
+
+def take(channel: BlockingChannel, queue: str, count: int) -> None:
+    for _ in range(count):
+        method = until(lambda: channel.basic_get(queue)[0], f"a message of {queue}")
+        channel.basic_ack(method.delivery_tag)
+
+
+def field(file: Path, name: str) -> int:
+    return next(int(line.split()[1]) for line in file.read_text().splitlines() if line.startswith(f"{name}:"))
+
+
+def allocated(file: Path) -> int:
+    with contextlib.suppress(FileNotFoundError):
+        return file.stat().st_blocks * 512
+    return 0
+
+
+def cpu_s(process: int) -> float:
+    user, system = Path(f"/proc/{process}/stat").read_text().rsplit(")", 1)[1].split()[11:13]
+    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+
+def judge(samples: list[Sample], share_with_history: float) -> list[tuple[bool, str]]:
+    """Compares the first third of the samples with the last. Two costs have no slope when they are too high, but a bound."""
+    third = len(samples) // 3
+    verdicts = []
+    for name in samples[0]:
+        first, last = (statistics.fmean(sample[name] for sample in part) for part in (samples[:third], samples[-third:]))
+        verdicts.append((last <= first * GROWTH_MAX, f"{name} does not grow: {first:,.2f}, then {last:,.2f}"))
+    hours = 3 * ROUNDS_PER_RESTART
+    rewritten = statistics.fmean(one["compacted_bytes"] for one in samples) / hours / (WAITING_MESSAGES * WAITING_SIZE)
+    verdicts.append((rewritten < 0.1, f"waiting messages stay where they are: {rewritten:.1%} of them written an hour"))
+    is_bounded = share_with_history < 1.5 * HISTORIES_MAX / BUSY_QUEUES
+    verdicts.append((is_bounded, f"histories are bounded: {share_with_history:.0%} of {BUSY_QUEUES} queues have one"))
+    return verdicts
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--folder", type=Path, required=True)
+    parser.add_argument("--shim", type=Path, required=True)
+    parser.add_argument("--minutes", type=float, required=True)
+    arguments = parser.parse_args()
+    shutil.rmtree(arguments.folder, ignore_errors=True)
+    arguments.folder.mkdir(parents=True)
+    soak = Soak(arguments.folder, arguments.shim)
+    end = time.monotonic() + arguments.minutes * 60
+    samples: list[Sample] = []
+    try:
+        soak.start(*soak.cluster.ports)
+        soak.fill()
+        while time.monotonic() < end or len(samples) < 6:
+            for _ in range(ROUNDS_PER_RESTART):
+                soak.run_round()
+            samples.append(soak.restart_and_measure())
+            print(f"day {soak.rounds / 24:.1f}: {json.dumps(samples[-1])}", flush=True)
+        # A history has only the last hour, so the clock now runs as it is.
+        for _ in range(8):
+            with soak.connect() as connection:
+                confirming(connection).basic_publish("amq.fanout", "", b"x")
+            soak.offset_ns.value += HOUR_NS // 30
+            time.sleep(6)
+        # The first three samples are of nodes that have not run a whole turn.
+        verdicts = judge(samples[3:], soak.share_with_history())
+    finally:
+        soak.cluster.kill()
+    for holds, what in verdicts:
+        print(f"{'ok' if holds else 'not ok'} - {what}")
+    return 0 if all(holds for holds, _ in verdicts) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
