@@ -5,7 +5,14 @@ import { RequestError } from "./transport";
 
 vi.mock("./openid");
 
-const VALID: Tokens = { provider: "corp", access: "old", refresh: "r1", id: "id", refreshAtMs: undefined };
+const VALID: Tokens = {
+  provider: "corp",
+  access: "old",
+  refresh: "r1",
+  id: "id",
+  subject: "ann",
+  refreshAtMs: undefined,
+};
 const DUE: Tokens = { ...VALID, refreshAtMs: 0 };
 const NEXT: Tokens = { ...VALID, access: "new", refresh: "r2" };
 
