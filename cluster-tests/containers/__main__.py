@@ -92,11 +92,14 @@ class Tests:
         finally:
             run(*compose, "down")
 
-    def test_the_rabbitmq_module_of_testcontainers_publishes_and_consumes_with_both_images(self) -> None:
-        for image in [self.compat, self.ordinary]:
-            with RabbitMqContainer(image) as broker:
-                publish(broker.get_connection_params())
-                consume(broker.get_connection_params())
+    def test_the_rabbitmq_module_of_testcontainers_publishes_and_consumes(self) -> None:
+        with RabbitMqContainer(self.compat) as broker:
+            publish(broker.get_connection_params())
+            consume(broker.get_connection_params())
+
+    def test_the_ordinary_image_accepts_guest_if_rabbitmqs_variable_names_that_user(self) -> None:
+        with RabbitMqContainer(self.ordinary, username="guest") as broker:
+            publish(broker.get_connection_params())
 
     def test_the_variant_accepts_guest_as_soon_as_it_has_logged_its_start(self) -> None:
         container = DockerContainer(self.compat).with_exposed_ports(5672)

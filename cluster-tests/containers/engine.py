@@ -104,5 +104,6 @@ def start(podman: Path, images: list[Path]) -> None:
     for image in images:
         # This reads the file as Docker does. `podman load` takes it for an OCI image, which has no health check.
         run("podman", "pull", f"docker-archive:{image}")
-    subprocess.Popen(["podman", "--log-level", "fatal", "system", "service", "--time", "0", f"unix://{SOCKET}"])
+    # It logs that systemd is missing for each container. Its clients get the errors that matter.
+    subprocess.Popen(["podman", "system", "service", "--time", "0", f"unix://{SOCKET}"], stderr=subprocess.DEVNULL)
     wait_until("podman listens", SOCKET.exists)
