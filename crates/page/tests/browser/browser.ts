@@ -1,6 +1,7 @@
 /** The browser, with what all tests do in it. */
 
-import { join } from "node:path";
+import { readdirSync } from "node:fs";
+import { extname, join } from "node:path";
 import axe from "axe-core";
 import { type Browser, type BrowserContext, chromium, type Page, type Route } from "playwright-core";
 import { expect } from "vitest";
@@ -47,7 +48,9 @@ async function serve(route: Route, folder: string): Promise<void> {
   const path = new URL(route.request().url()).pathname;
   const { headers } = await fetch(new URL(".", route.request().url()));
   const policy = headers.get("content-security-policy") ?? "";
-  const file = join(folder, /(assets\/.*|icon\.svg)$/.exec(path)?.[0] ?? "index.html");
+  // Routes miss redirects, so after a sign-in the node's own index asks for the files of its build.
+  const asset = readdirSync(join(folder, "assets")).find((name) => extname(name) === extname(path));
+  const file = join(folder, asset === undefined ? (/icon\.svg$/.exec(path)?.[0] ?? "index.html") : `assets/${asset}`);
   await route.fulfill({ path: file, headers: { "content-security-policy": policy } });
 }
 

@@ -55,6 +55,7 @@ export class Cluster {
         QUORATE_LISTEN_HTTP: `127.0.0.1:${http}`,
         QUORATE_LISTEN_PEER: `127.0.0.1:${peer}`,
         QUORATE_LISTEN_MQTT: `127.0.0.1:${mqtt}`,
+        QUORATE_LISTEN_PROMETHEUS: "off",
         QUORATE_CLUSTER_NODES: nodes,
       },
     });

@@ -4,7 +4,7 @@
 //
 // PATH is a `quorate` binary. With --built, the files in dist/ stand for those in the binary, so that a change of the page
 // needs no new one. The browser is Chromium from PATH, or the one that QUORATE_CHROMIUM names.
-// --full adds the tests of single sign-on, which wait for tokens to expire.
+// --full adds the tests of single sign-on, which wait for tokens to expire, and install Keycloak into the project's cache.
 import { accessSync, constants, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
@@ -14,7 +14,7 @@ import { startVitest } from "vitest/node";
 
 const BROWSERS = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
 // Ends a run that hangs. Each test has its own timeout, and a slow machine may take several times as long as a fast one.
-const LIMIT_MS = 900_000;
+const LIMIT_MS = 1_500_000;
 
 function isProgram(path) {
   try {
@@ -53,6 +53,12 @@ if (browser === undefined) {
 const nginx = findProgram(["nginx"]);
 if (nginx === undefined) console.log("reverse proxy test: skipped, there is no nginx on PATH");
 else process.env.QUORATE_NGINX = nginx;
+
+if (values.full === true) {
+  const missing = ["mvn", "micromamba"].find((name) => findProgram([name]) === undefined);
+  if (missing === undefined) process.env.QUORATE_KEYCLOAK = "yes";
+  else console.log(`Keycloak tests: skipped, there is no ${missing} on PATH`);
+}
 
 process.env.QUORATE_CHROMIUM = browser;
 process.env.QUORATE_BROKER = resolve(values.broker);

@@ -177,6 +177,13 @@ test("tags come from scopes, and a user without one can choose another account",
   expect(await page.getByRole("link", { name: "Users" }).count()).toBe(0);
 });
 
+test("a user who was granted only some of the requested scopes works past the token's lifetime", async () => {
+  await signInAs("bob");
+  const first = (await tokens()).access;
+  await until("the token is replaced", async () => (await tokens()).access !== first);
+  expect(await status("n1", "whoami", `Bearer ${(await tokens()).access}`)).toBe(200);
+});
+
 test("a session outlasts a reload and an outage of the provider, and ends when its grant is withdrawn", async () => {
   await signInAs("ann");
   provider.isDown = true;
@@ -213,6 +220,18 @@ test("an ID token with a wrong nonce is refused", async () => {
   await begin();
   await continueAs("ann");
   await expectSignedOut('"nonce"');
+});
+
+test("a refresh for another user ends the session", async () => {
+  await signInAs("ann");
+  await page.route("**/sign-in/token?*", async (route) => {
+    const json = (await (await route.fetch()).json()) as { id_token: string };
+    const [header, claims = "", signature] = json.id_token.split(".");
+    const changed = Buffer.from(claims, "base64url").toString().replace('"ann"', '"bob"');
+    json.id_token = [header, Buffer.from(changed).toString("base64url"), signature].join(".");
+    await route.fulfill({ json });
+  });
+  await expectSignedOut("for another user");
 });
 
 test.each([
