@@ -1,6 +1,6 @@
 /** A real Keycloak on loopback, with its data in memory. It is installed into the project's cache at its first use. */
 
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -28,7 +28,7 @@ export class Keycloak {
   private constructor(
     readonly url: string,
     private readonly password: string,
-    private readonly child: ChildProcess,
+    private readonly group: number,
   ) {}
 
   /** Starts Keycloak. `run.mjs` ends it, by the id that is left in the folder. */
@@ -40,10 +40,13 @@ export class Keycloak {
     const output = openSync(log, "w");
     const child = spawn(PROGRAM, ["start", "--optimized", "--cache=local", ...listening], {
       stdio: ["ignore", output, output],
+      detached: true,
       env: { ...ENVIRONMENT, KC_BOOTSTRAP_ADMIN_USERNAME: "admin", KC_BOOTSTRAP_ADMIN_PASSWORD: password },
     });
-    writeFileSync(join(folder, "keycloak.pid"), String(child.pid));
-    const keycloak = new Keycloak(url, password, child);
+    if (child.pid === undefined) throw new Error(`cannot run ${PROGRAM}`);
+    // Java is the script's child. A negative id names the process group of both.
+    writeFileSync(join(folder, "keycloak.pid"), String(-child.pid));
+    const keycloak = new Keycloak(url, password, -child.pid);
     const isReady = async (): Promise<boolean> => {
       if (child.exitCode !== null) throw new Error("Keycloak has ended");
       return (await keycloak.adminToken().catch(() => undefined)) !== undefined;
@@ -55,7 +58,7 @@ export class Keycloak {
   }
 
   stop(): void {
-    this.child.kill("SIGKILL");
+    process.kill(this.group, "SIGKILL");
   }
 
   /** Asks the API behind the admin console, below `/admin/realms`. */
