@@ -172,9 +172,19 @@ impl Verify for OAuth2 {
     }
 
     fn verify(&self, credentials: &Credentials) -> Result<Identity, Error> {
-        let (claims, expires_s) = self.claims(&credentials.password)?;
+        let (mut claims, expires_s) = self.claims(&credentials.password)?;
         self.check_active(&credentials.password)?;
-        let name = name_in(&claims, &self.settings.preferred_username_claims);
+        let preferred = &self.settings.preferred_username_claims;
+        if let Some(claim) = remove_unverified(&mut claims).into_iter().find(|claim| preferred.contains(claim)) {
+            let subject = claims["sub"].as_str();
+            tracing::warn!(
+                claim,
+                subject,
+                "a claim names no user, since the provider has not verified the address in it"
+            );
+        }
+        let naming = preferred.iter().map(String::as_str).chain(["sub", "client_id"]);
+        let name = naming.filter_map(|claim| claims[claim].as_str()).find(|name| !name.is_empty());
         let name = name.ok_or_else(|| refused("the token names no user: it has neither 'sub' nor 'client_id'"))?;
         let name = user_name(&format!("{}{name}", self.settings.username_prefix))?;
         let (scopes, tags) = Scopes::of(&self.settings, &claims)?;
@@ -187,19 +197,21 @@ impl Verify for OAuth2 {
     }
 }
 
-/// Returns the first claim that names the user. An unverified address names nobody (OpenID Connect Core, section 5.7),
-/// also where the provider repeats it in another claim.
-fn name_in<'a>(claims: &'a Value, preferred: &[String]) -> Option<&'a str> {
-    let is_unverified = |name: &str| {
-        [("email", "email_verified"), ("phone_number", "phone_number_verified")].into_iter().any(|(address, flag)| {
-            let is_address = claims[address].as_str().is_some_and(|address| address.eq_ignore_ascii_case(name));
-            is_address && (claims[flag] == false || claims[flag] == "false")
-        })
-    };
-    let mut naming = preferred.iter().map(String::as_str).chain(["sub", "client_id"]);
-    naming.find_map(|claim| {
-        claims[claim].as_str().filter(|name| !name.is_empty() && (claim == "sub" || !is_unverified(name)))
-    })
+/// Removes the addresses that the provider calls unverified, also where it repeats them in another claim. They must neither
+/// name the user nor fill a variable of a scope (OpenID Connect Core, section 5.7). Returns the names of the removed claims.
+fn remove_unverified(claims: &mut Value) -> Vec<String> {
+    let mut removed = Vec::new();
+    for (address, flag) in [("email", "email_verified"), ("phone_number", "phone_number_verified")] {
+        let is_unverified = claims[flag] == false || claims[flag] == "false";
+        let Some(address) = claims[address].as_str().filter(|_| is_unverified).map(str::to_owned) else { continue };
+        let Some(claims) = claims.as_object_mut() else { continue };
+        claims.retain(|name, value| {
+            let is_kept = name == "sub" || value.as_str().is_none_or(|text| !text.eq_ignore_ascii_case(&address));
+            removed.extend((!is_kept).then(|| name.clone()));
+            is_kept
+        });
+    }
+    removed
 }
 
 /// Returns the address of an issuer's discovery document.
@@ -212,13 +224,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unverified_address_names_nobody() {
-        let preferred = ["email".to_owned(), "upn".to_owned()];
-        for (verified, expected) in
-            [(Value::Null, "a@b"), (true.into(), "a@b"), (false.into(), "id"), ("false".into(), "id")]
+    fn an_unverified_address_is_removed_from_all_claims_but_the_subject() {
+        for (verified, is_kept) in
+            [(Value::Null, true), (true.into(), true), (false.into(), false), ("false".into(), false)]
         {
-            let claims = serde_json::json!({"sub": "id", "email": "a@b", "upn": "A@b", "email_verified": verified});
-            assert_eq!(name_in(&claims, &preferred), Some(expected));
+            let mut claims =
+                serde_json::json!({"sub": "a@b", "email": "a@b", "upn": "A@b", "email_verified": verified});
+            assert_eq!(remove_unverified(&mut claims).is_empty(), is_kept);
+            assert_eq!(["sub", "email", "upn"].map(|claim| claims[claim].is_string()), [true, is_kept, is_kept]);
         }
     }
 }

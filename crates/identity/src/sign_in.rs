@@ -151,17 +151,13 @@ impl Provider {
         fields.extend(request::fields(self.settings.oauth_token_endpoint_params.as_bytes()));
         let metadata = self.metadata().await?;
         let url = &metadata.token_endpoint;
-        let mut answer = None;
-        if let Some(scoped) = request::with_scope(&fields, self.scopes()) {
-            // Entra ID needs the scopes of a refresh. Others refuse one that they have not granted.
-            match self.post(&metadata, url, scoped, origin).await {
-                Err(Error::Refused(reason)) if reason.starts_with("invalid_scope") => {}
-                result => answer = Some(result?),
+        let scoped = request::with_scope(&fields, self.scopes());
+        let answer = match (self.post(&metadata, url, fields, origin).await, scoped) {
+            // Entra ID needs the scopes of a refresh. Others would drop those that they have granted unasked.
+            (Err(Error::Refused(reason)), Some(scoped)) if !reason.starts_with("invalid_grant") => {
+                self.post(&metadata, url, scoped, origin).await?
             }
-        }
-        let answer = match answer {
-            Some(answer) => answer,
-            None => self.post(&metadata, url, fields, origin).await?,
+            (answer, _) => answer?,
         };
         let mut tokens = answer.json()?;
         if tokens["id_token"].as_str().is_some_and(|token| self.would_log_in(token)) {
