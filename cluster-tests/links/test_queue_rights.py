@@ -32,7 +32,7 @@ ALLOWED = {
     "stream": ORDINARY,
     "exclusive": {},
     "session": ORDINARY | {"narrow": set()},
-    "share": ORDINARY | {"narrow": {"delete"}},
+    "share": ORDINARY | {"narrow": set()},
     "state": {"administrator": {"purge", "delete"}, "all": {"purge"}, "narrow": {"purge"}, "reader": {"purge"}},
 }
 GET = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}

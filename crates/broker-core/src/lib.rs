@@ -65,7 +65,7 @@ pub use failure::{Failure, FailureKind};
 pub use holdings::{Charge, Holding};
 pub use metadata::subscriptions;
 pub use output::Output;
-pub use queue_use::{QueueUse, QueueUser};
+pub use queue_use::{ALL_TOPICS, QueueUse, QueueUser};
 pub use replication::clock::now as wall_clock;
 pub use secured::{ClientCertificate, Secured};
 pub use security::Security;

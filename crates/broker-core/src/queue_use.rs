@@ -2,10 +2,16 @@
 
 use auth::Access;
 use identity::Question;
-use metadata::{ConnectionId, Machine, Queue, Refusal, Resource, subscriptions};
+use metadata::{ConnectionId, Destination, Machine, Queue, Refusal, Resource, subscriptions};
 use types::ShortStr;
 
 use crate::{Failure, Security, failure};
+
+/// The binding key that matches every topic.
+pub const ALL_TOPICS: ShortStr = ShortStr::from_static("#");
+
+/// With more subscriptions, only the right to all topics counts. That bounds the work of a check.
+const CHECKED_MAX: usize = 128;
 
 /// What somebody wants to do with a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,12 +41,27 @@ impl QueueUse {
         if self == QueueUse::Control { Access::Configure } else { Access::Read }
     }
 
-    /// Returns the further rights that [`QueueUse::Control`] needs: ending another device's session takes those to all topics.
-    pub fn rights_to_control(security: &Security, name: &ShortStr) -> Vec<Question> {
-        if !subscriptions::is_session(name.as_bytes()) {
+    /// Returns the further rights that [`QueueUse::Control`] needs. A queue of MQTT takes those to the topics that it
+    /// subscribes to, or to all topics if it has no subscriptions or very many.
+    pub fn rights_to_control(
+        machine: &Machine,
+        security: &Security,
+        vhost: &ShortStr,
+        name: &ShortStr,
+    ) -> Vec<Question> {
+        let is_of_mqtt = subscriptions::is_session(name.as_bytes())
+            || name.as_bytes().starts_with(subscriptions::SHARE_PREFIX.as_bytes());
+        let Some(queue) = machine.queue(vhost.as_bytes(), name.as_bytes()).filter(|_| is_of_mqtt) else {
             return Vec::new();
+        };
+        let (exchange, destination) = (&security.mqtt_exchange, Destination::Queue(queue.id));
+        let bindings = machine.bindings_between(vhost.as_bytes(), exchange, &destination);
+        let mut keys: Vec<ShortStr> =
+            bindings.take(CHECKED_MAX + 1).map(|binding| binding.routing_key.clone()).collect();
+        if keys.is_empty() || keys.len() > CHECKED_MAX {
+            keys = vec![ALL_TOPICS];
         }
-        vec![Question::Topic(Access::Read, security.mqtt_exchange.clone(), ShortStr::from_static("#"))]
+        keys.into_iter().map(|key| Question::Topic(Access::Read, exchange.clone(), key)).collect()
     }
 
     /// Returns the queue, for a user whose permissions were checked.

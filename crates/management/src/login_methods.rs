@@ -27,3 +27,7 @@ impl LoginMethods {
         !self.hides_password_form && self.password_users.as_ref().is_none_or(|users| !users.is_empty())
     }
 }
+
+/// Marks a request that has come through the Prometheus port.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MetricsPort;

@@ -21,11 +21,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use tower::ServiceExt;
 
-use crate::{budgets::Threads, outcome, prometheus::pages, routes, rules, site};
-
-/// Marks a request that has come through the Prometheus port.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct MetricsPort;
+use crate::{budgets::Threads, login_methods::MetricsPort, outcome, prometheus::pages, routes, rules, site};
 
 /// The routes of a starting node, and those of a node that is up as soon as it is.
 #[derive(Debug)]

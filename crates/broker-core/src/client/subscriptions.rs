@@ -95,7 +95,10 @@ impl Client {
         if purpose == QueueUse::Control {
             self.check(purpose.access(), Kind::Queue, queue)?;
             if !self.skips_bindings(queue) {
-                self.check_all(&QueueUse::rights_to_control(self.services.security(), queue))?;
+                let (services, vhost) = (&self.services, &self.vhost);
+                let rights =
+                    QueueUse::rights_to_control(&services.metadata().read(), services.security(), vhost, queue);
+                self.check_all(&rights)?;
             }
         } else {
             self.check_readable(queue)?;

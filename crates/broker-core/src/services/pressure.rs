@@ -192,7 +192,6 @@ impl Services {
             return;
         }
         if !self.pressure.is_short.swap(true, Relaxed) {
-            self.registry().broadcast(|| Mail::DropReadAhead);
             *self.pressure.short_since.lock() = Instant::now();
             telemetry::spawn(telemetry::TaskKind::Background, "memory-of-vhosts", Arc::clone(self).watch_state());
         }

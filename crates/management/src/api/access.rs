@@ -15,9 +15,9 @@ use super::{
 use crate::{
     app::App,
     listener::Peer,
+    login_methods::MetricsPort,
     outcome::{Failure, Outcome},
     route_table::{Access, Rule},
-    starting::MetricsPort,
 };
 
 /// Passes a request on if the rule admits its sender, who is added to it as a [`Caller`].

@@ -113,6 +113,9 @@ async fn delete(
 ) -> Outcome {
     let delete = DeleteExchange { vhost, name: named(name), if_unused: unless.if_unused.0 };
     caller.may(&app, Access::Configure, Kind::Exchange, (&delete.vhost, &delete.name)).await?;
+    if delete.name == app.broker.security().mqtt_exchange {
+        caller.may_use_topic(&app, Access::Read, &delete.vhost, &delete.name, &broker_core::ALL_TOPICS).await?;
+    }
     gone(&app.broker.change(Command::DeleteExchange(delete)).await.map_err(refused)?)
 }
 

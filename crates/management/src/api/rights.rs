@@ -44,7 +44,8 @@ impl Caller {
     ) -> Result<QueueId, Failure> {
         self.may(app, purpose.access(), Kind::Queue, (vhost, name)).await?;
         if purpose == QueueUse::Control {
-            self.may_all(app, vhost, QueueUse::rights_to_control(app.broker.security(), name)).await?;
+            let rights = QueueUse::rights_to_control(&app.broker.read_metadata(), app.broker.security(), vhost, name);
+            self.may_all(app, vhost, rights).await?;
         }
         self.find_queue(app, purpose, vhost, name)
     }

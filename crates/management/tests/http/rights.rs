@@ -177,6 +177,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "PUT /api/queues/{vhost}/{name}",
             "DELETE /api/queues/{vhost}/{name}",
             "DELETE /api/queues/{vhost}/{name}/contents",
+            "DELETE /api/quorate/queues/{vhost}/{name}/keys",
             "POST /api/queues/{vhost}/{name}/actions",
             "POST /api/queues/{vhost}/{name}/get",
             "POST /api/exchanges/{vhost}/{name}/publish",

@@ -7,10 +7,12 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use metadata::{Measure, Tenant};
 use types::{GroupId, ShortStr};
 
-use super::{BINDING_BYTES, HOLD_ABOVE_PERCENT, HOLDERS_PERCENT, MemoryUse, QUEUE_BYTES, STOP_ABOVE_PERCENT};
+use super::{
+    BINDING_BYTES, HOLD_ABOVE_PERCENT, HOLDER_BYTES_MIN, HOLDERS_PERCENT, MemoryUse, QUEUE_BYTES, STOP_ABOVE_PERCENT,
+};
 use crate::{
-    TimeSlice,
-    services::{Services, mailbox::Mail},
+    Holding, TimeSlice,
+    services::{Services, mailbox::Mail, registry::ConnectionEntry},
 };
 
 const MEASURED_EACH: Duration = Duration::from_millis(500);
@@ -24,9 +26,12 @@ pub(super) struct State {
 }
 
 impl Services {
-    /// Measures the virtual hosts until memory is no longer short.
+    /// Has read-ahead dropped, and measures the virtual hosts, until memory is no longer short.
     pub(super) async fn watch_state(self: Arc<Self>) {
         while let Some(MemoryUse { used, limit }) = self.pressure.measure().filter(|memory| memory.is_short()) {
+            let has_read_ahead =
+                |entry: &ConnectionEntry| entry.client.holdings.get(Holding::Deliveries) > HOLDER_BYTES_MIN;
+            self.registry().post_to(has_read_ahead, || Mail::DropReadAhead);
             let sizes = self.memory_by_vhost().await;
             let percent = limit / 100;
             let was_holding = !self.pressure.state.lock().held.is_empty();

@@ -4,9 +4,12 @@
 //! A prefetch says how many messages a client may hold, not how large they are. The queue's leader keeps them until
 //! they are asked for, so that a slow client costs this node a few megabytes, and never all that its prefetch allows.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use queue::Command;
 use replication::Pace;
+use tokio::time::Instant;
 use types::SeqRange;
 
 use super::{
@@ -23,6 +26,9 @@ const PAUSE_ABOVE: usize = 8 * 1024 * 1024;
 const ASK_BELOW: usize = PAUSE_ABOVE / 2;
 /// What may wait while the node is short of memory, though always one message. Unit: bytes.
 const SHORT_BYTES: usize = 128 * 1024;
+/// A client that takes this much in that time keeps its read-ahead even then, or it would all be sent many times over.
+const FAST_BYTES: usize = 2 * 1024 * 1024;
+const FAST_TIME: Duration = Duration::from_millis(500);
 /// Greater than all sequence numbers that come.
 const LAST: u64 = u64::MAX - 1;
 
@@ -35,6 +41,10 @@ pub(crate) struct Supply {
     has_more: bool,
     /// It was asked, and has not answered.
     is_asked: bool,
+    /// While memory is short: what was sent since when, in bytes, and whether that was much the last time.
+    taken: usize,
+    measured_since: Option<Instant>,
+    is_fast: bool,
 }
 
 impl Supply {
@@ -51,6 +61,18 @@ impl Supply {
     /// Counts a message no more that was sent.
     pub(crate) fn remove(&mut self, bytes: usize) {
         self.bytes -= bytes;
+        self.taken = self.taken.saturating_add(bytes);
+    }
+
+    /// Returns whether the client takes its messages slowly.
+    fn is_slow(&mut self, now: Instant) -> bool {
+        let is_recent = self.measured_since.is_some_and(|since| now < since + FAST_TIME);
+        if !is_recent || self.taken >= FAST_BYTES {
+            self.is_fast = is_recent;
+            self.measured_since = Some(now);
+            self.taken = 0;
+        }
+        !self.is_fast
     }
 
     /// Takes from a delivery whether the leader has more. Returns whether it has to be told to pause.
@@ -76,7 +98,7 @@ impl Consuming {
     pub(crate) fn ask_for_more(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32) {
         let key = endpoint.key(number);
         let Some(consumer) = self.consumers.get_mut(number) else { return };
-        let is_short = shared.client.services.pressure().is_short();
+        let is_short = shared.client.services.pressure().is_short() && consumer.supply.is_slow(Instant::now());
         if is_short {
             let dropped = consumer.drop_read_ahead();
             self.waiting -= dropped;
@@ -113,7 +135,7 @@ impl Consumer {
             && self.waiting.back().is_some_and(|last| last.seq == self.last_seq)
             && let Some(last) = self.waiting.pop_back()
         {
-            self.supply.remove(last.message.record.len());
+            self.supply.bytes -= last.message.record.len();
             self.supply.has_more = true;
             self.last_seq -= 1;
         }

@@ -52,6 +52,10 @@ impl Declaring {
             ))));
         }
         cx.shared.client.check(Access::Configure, Kind::Exchange, &name)?;
+        if name == cx.shared.client.services.security().mqtt_exchange {
+            // The subscriptions of all devices go with it.
+            cx.shared.client.check_topic(Access::Read, &name, &crate::ALL_TOPICS)?;
+        }
         let vhost = cx.shared.client.vhost.clone();
         let is_there =
             cx.shared.client.services.metadata().read().exchange(vhost.as_bytes(), name.as_bytes()).is_some();

@@ -52,6 +52,7 @@ mod tests {
     #[test]
     fn only_the_fullest_tenants_of_each_limit_are_reported() {
         let limit = |name, value: u64| LimitUsage {
+            parts: None,
             tenant: Tenant::User(ShortStr::copy_from(&value.to_string()).unwrap()),
             name,
             level: Some(Level { value, usage: 1 }),
