@@ -119,7 +119,8 @@ class Soak:
             channel.close()
 
     def use_lasting_queues(self, channel: BlockingChannel, name: str) -> None:
-        channel.queue_declare(name, durable=True, arguments=QUORUM | {"x-expires": 5_400_000})
+        # A step of the clock counts as an outage, which a queue's expiry leaves out.
+        channel.queue_declare(name, durable=True, arguments=QUORUM | {"x-expires": 15_000})
         channel.basic_publish("amq.fanout", "", b"x")
         for number in range(20):
             headers = {"x-deduplication-header": f"{name}-{number}", "group-id": f"{name}-{number}"}

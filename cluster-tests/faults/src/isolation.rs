@@ -1,7 +1,8 @@
 //! S38: a client of each protocol misbehaves in each way, and another virtual host must not notice. S39: quotas hold.
 //!
 //! Each `cell` gets a tenant of its own on a `rig` of three nodes. The tenant's clients are a `crowd` of `connection`s,
-//! each with a `client` of one protocol. `subscribers` and `senders` have the behaviours of S38, and `quotas` has S39.
+//! each with a `client` of one protocol. `subscribers`, `senders` and `state` have the behaviours of S38, the last
+//! beside heavy `workers`. `quotas` has S39.
 //! This file checks what all cells share, with a `probe` as the bystander and a watch on the nodes' `memory`.
 
 mod cell;
@@ -13,8 +14,10 @@ mod probe;
 mod quotas;
 mod rig;
 mod senders;
+mod state;
 mod subscribers;
 mod verdict;
+mod workers;
 
 use std::time::Instant;
 
@@ -103,6 +106,7 @@ fn act(rig: &mut Rig, cell: Cell, verdict: &mut Verdict) -> Result<()> {
             Behaviour::Frozen => subscribers::freeze(rig, protocol, verdict),
         },
         Case::Rate(rate, spread) => quotas::rate(rig, rate, spread, verdict),
+        Case::State(kind) => state::grow(rig, kind, verdict),
         Case::Stored(leader) => quotas::stored_bytes(rig, leader, verdict),
     }
 }

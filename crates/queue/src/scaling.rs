@@ -1,6 +1,7 @@
 //! The machine's work and memory for a job of size N and of size 10 N, counted in steps and in bytes.
 
 mod index;
+mod large_commands;
 
 use test_support::Cost;
 use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};

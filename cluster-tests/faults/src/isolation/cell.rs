@@ -11,6 +11,16 @@ pub(super) enum Case {
     Offence(Protocol, Behaviour),
     Rate(Rate, Spread),
     Stored(Leader),
+    State(State),
+}
+
+/// What a tenant fills the nodes' memory with, without holding it on a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Backlog,
+    Groups,
+    Keys,
+    Bindings,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +84,12 @@ const BEHAVIOURS: [(Behaviour, &str); 8] = [
     (Behaviour::Vanishes, "vanishes"),
     (Behaviour::Frozen, "frozen"),
 ];
+const STATES: [Cell; 4] = [
+    Cell(Case::State(State::Backlog), ["S38", "state", "backlog"]),
+    Cell(Case::State(State::Groups), ["S38", "state", "groups"]),
+    Cell(Case::State(State::Keys), ["S38", "state", "keys"]),
+    Cell(Case::State(State::Bindings), ["S38", "state", "bindings"]),
+];
 const QUOTAS: [Cell; 6] = [
     Cell(Case::Rate(Rate::Messages, Spread::Even), ["S39", "messages", "even"]),
     Cell(Case::Rate(Rate::Messages, Spread::Uneven), ["S39", "messages", "uneven"]),
@@ -88,7 +104,7 @@ pub fn cells() -> Vec<Cell> {
     let matrix = BEHAVIOURS.into_iter().flat_map(|(behaviour, column)| {
         PROTOCOLS.map(|(protocol, row)| Cell(Case::Offence(protocol, behaviour), ["S38", row, column]))
     });
-    matrix.chain(QUOTAS).collect()
+    matrix.chain(STATES).chain(QUOTAS).collect()
 }
 
 impl Cell {

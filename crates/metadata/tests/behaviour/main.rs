@@ -13,6 +13,7 @@ mod properties;
 mod queues;
 mod redeclare;
 mod settings;
+mod steps;
 mod streams;
 mod unread;
 mod users;

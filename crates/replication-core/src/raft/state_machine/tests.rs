@@ -136,7 +136,7 @@ async fn a_replaced_leader_acts_on_its_last_entries_only_if_a_majority_has_just_
     let members = openraft::Membership::new_with_defaults(vec![[1, 2, 3, 4, 5].into()], []);
     apply(&mut machine, vec![(0, 1, 0, EntryPayload::Membership(members)), (1, 1, 1, EntryPayload::Blank)]).await;
     let lease = machine.lease();
-    let heard = |node| lease.heard(NodeId(node), 1, tokio::time::Instant::now());
+    let heard = |node| lease.heard(NodeId(node), 1, Instant::now());
     heard(2);
     heard(3);
     log.save_vote(&Vote::new_committed(2, 2)).await.unwrap();

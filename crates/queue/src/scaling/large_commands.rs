@@ -1,0 +1,134 @@
+//! One entry does the same work on a long queue as on one that is ten times as long, and ticks do the rest.
+
+use capabilities::Capability;
+
+use super::*;
+use crate::{Changes, Deduplication, DeduplicationKey, TransactionStep, remains::STEP_MESSAGES};
+
+const LONG: u64 = STEP_MESSAGES + 20_000;
+
+fn in_steps(config: QueueConfig) -> Group {
+    let mut group = Group::new(config);
+    group.run(0, Command::AdoptFormat(Capability::BoundedCommands.format()));
+    group
+}
+
+/// Fills a queue with runs of 1,000 equal messages.
+fn filled(count: u64, options: EnqueueOptions) -> Group {
+    let mut group = in_steps(QueueConfig::default());
+    for _ in 0..count / 1000 {
+        let runs = vec![EnqueueRun { queue: QUEUE, first_slot: 0, count: 1000, options }];
+        group.apply(0, vec![Command::Enqueue(Enqueue { runs, sizes: vec![16; 1000], ..Enqueue::default() })], 1000);
+    }
+    group
+}
+
+fn reply(out: &Outcome) -> &Reply {
+    let ChunkResult::Applied(replies) = &out.replies[0].result else { panic!("{out:?}") };
+    &replies[0]
+}
+
+/// Ticks until nothing is due, beside a replica that was restored half way. Returns the number of delivered messages.
+fn finish(group: &mut Group) -> usize {
+    let mut restored = Group { machine: Machine::restore(group.machine.snapshot()).unwrap(), now: group.now };
+    let mut delivered = 0;
+    while group.machine.next_deadline().is_some_and(|deadline| deadline.0 <= group.now) {
+        let out = group.run(0, Command::Tick);
+        assert_eq!(out, restored.run(0, Command::Tick));
+        delivered += out.deliveries.iter().map(|delivery| delivery.messages.len()).sum::<usize>();
+    }
+    group.machine.check().unwrap();
+    assert_eq!(group.machine.digest(), restored.machine.digest());
+    delivered
+}
+
+#[test]
+fn a_purge_and_a_deletion_are_seen_at_once_and_release_in_steps() {
+    let delete = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false };
+    for (command, count) in [(Command::Purge { queue: QUEUE }, LONG), (delete.clone(), LONG), (delete, 10 * LONG)] {
+        let mut group = filled(count, EnqueueOptions::default());
+        let out = group.run(0, command);
+        assert!(matches!(reply(&out), Reply::Purged { messages } | Reply::Deleted { messages } if *messages == count));
+        assert_eq!(group.machine.stats(QUEUE).map_or(0, |stats| stats.ready), 0);
+        assert_eq!(group.machine.live_messages(), count - STEP_MESSAGES);
+        group.machine.check().unwrap();
+        finish(&mut group);
+        assert_eq!(group.machine.live_entries(), 0);
+    }
+}
+
+#[test]
+fn a_purge_of_delayed_messages_releases_in_steps() {
+    let mut group = filled(LONG, own_delay(0));
+    group.run(0, Command::Purge { queue: QUEUE });
+    assert_eq!((group.stats().delayed, group.machine.live_messages()), (0, LONG - STEP_MESSAGES));
+    finish(&mut group);
+    assert_eq!(group.machine.live_entries(), 0);
+}
+
+#[test]
+fn a_new_limit_drops_in_steps_and_its_dead_letters_stay_runs() {
+    let limited = QueueConfig {
+        max_length: Some(10),
+        dead_letter: Some(DeadLetterStrategy::AtMostOnce),
+        ..QueueConfig::default()
+    };
+    let [mut group, longer] = [LONG, 10 * LONG].map(|count| {
+        let mut group = filled(count, EnqueueOptions::default());
+        group.run(0, Command::ConfigureQueue { queue: QUEUE, config: limited.clone() });
+        group
+    });
+    assert_eq!(group.stats().dropped, longer.stats().dropped);
+    assert!(group.stats().ready > 10);
+    finish(&mut group);
+    assert_eq!((group.stats().ready, group.stats().dead_letters.waiting), (10, LONG - 10));
+    assert!(group.machine.memory(QUEUE).unwrap() < 2 * LONG);
+}
+
+#[test]
+fn a_consumer_gets_no_expired_message_while_they_are_removed_in_steps() {
+    let [mut group, longer] = [LONG, 10 * LONG].map(|count| {
+        let mut group = filled(count, own_ttl(0));
+        group.publish(3, |_| EnqueueOptions::default());
+        group.now += 2 * HOUR_MS;
+        assert!(group.run(1, Command::Attach { queue: QUEUE, number: 1, options: prefetch(10) }).deliveries.is_empty());
+        group
+    });
+    assert_eq!(group.stats().expired, longer.stats().expired);
+    assert_eq!(reply(&group.run(2, Command::Get { queue: QUEUE, no_ack: true })), &Reply::Unfinished);
+    let delivered_meanwhile = group.stats().delivered;
+    assert_eq!(finish(&mut group) + usize::try_from(delivered_meanwhile).unwrap(), 3);
+    assert_eq!(group.stats().expired, LONG);
+}
+
+#[test]
+fn the_messages_of_a_departed_consumer_return_in_steps_and_in_order() {
+    let mut group = filled(LONG, EnqueueOptions::default());
+    group.attach(1, |_| prefetch(u32::MAX));
+    assert_eq!(group.stats().unacked, LONG);
+    group.run(1, Command::CloseSession);
+    assert_eq!(group.stats().returned, 0);
+    assert!(group.run(2, Command::Attach { queue: QUEUE, number: 1, options: prefetch(1) }).deliveries.is_empty());
+    group.machine.check().unwrap();
+    assert_eq!(finish(&mut group), 1);
+    assert_eq!((group.stats().returned, group.stats().ready), (LONG, LONG - 1));
+    assert_eq!(group.machine.head_message(QUEUE).map(|head| (head.index, head.slot)), Some((2, 0)));
+}
+
+#[test]
+fn equal_keys_of_one_commit_count_once_and_can_be_forgotten() {
+    let mut group = in_steps(QueueConfig {
+        max_length: Some(1),
+        overflow: Overflow::RejectPublish,
+        deduplication: Some(Deduplication::Window { keys_max: 10, ttl_ms: None }),
+        ..QueueConfig::default()
+    });
+    let options = EnqueueOptions { key: DeduplicationKey::from_halves([1, 2]), ..EnqueueOptions::default() };
+    let runs = [(0, 2), (2, 1)].map(|(first_slot, count)| EnqueueRun { queue: QUEUE, first_slot, count, options });
+    let enqueue = Enqueue { runs: runs.into(), sizes: vec![1; 3], ..Enqueue::default() };
+    let changes = Changes { enqueue, settlements: Vec::new(), required: Vec::new() };
+    group.apply(0, vec![Command::Transaction(TransactionStep::Commit(changes).into())], 3);
+    assert_eq!((group.stats().ready, group.stats().duplicates, group.stats().deduplication_keys), (1, 2, 1));
+    group.run(0, Command::ForgetKeys { queue: QUEUE });
+    assert_eq!((group.stats().duplicates, group.machine.stored_parts(QUEUE)[1]), (2, 0));
+}
