@@ -97,9 +97,10 @@ class Tests:
             publish(broker.get_connection_params())
             consume(broker.get_connection_params())
 
-    def test_the_ordinary_image_accepts_guest_if_rabbitmqs_variable_names_that_user(self) -> None:
-        with RabbitMqContainer(self.ordinary, username="guest") as broker:
-            publish(broker.get_connection_params())
+    def test_the_ordinary_image_refuses_guest_even_if_rabbitmqs_variable_names_that_user(self) -> None:
+        container = DockerContainer(self.ordinary).with_exposed_ports(5672).with_env("RABBITMQ_DEFAULT_USER", "guest")
+        with container.waiting_for(LogMessageWaitStrategy(STARTED)):
+            assert_refused(login(container.get_exposed_port(5672)))
 
     def test_the_variant_accepts_guest_as_soon_as_it_has_logged_its_start(self) -> None:
         container = DockerContainer(self.compat).with_exposed_ports(5672)

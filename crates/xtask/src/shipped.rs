@@ -86,6 +86,12 @@ fn check_cpus(broker: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Runs the Ansible role with the `.deb` on three test hosts, after [`check_packages`].
+pub(crate) fn check_installers(root: &Path) -> Result<()> {
+    let package = find(&root.join("target/package"), ".deb")?;
+    shell::run(Command::new("python3").current_dir(root).args(["-B", "cluster-tests/installers"]).arg(package))
+}
+
 /// Returns the static binary out of the `.deb`, after [`check_packages`].
 pub(crate) fn debian_broker() -> Result<PathBuf> {
     Ok(folder()?.join("deb/usr/bin").join(cargo::BROKER))

@@ -88,7 +88,7 @@ pub fn run_with(args: &TestArgs) -> Result<()> {
         let names: String = stages.iter().flatten().flatten().map(|step| format!("{}\n", step.name)).collect();
         print!("{names}");
         for done in &earlier {
-            eprintln!("left out, since it has passed for the same files: {}", done.name);
+            println!("left out, since it has passed for the same files: {}", done.name);
         }
         return Ok(());
     }

@@ -12,6 +12,7 @@ use crate::git;
 /// The steps that a path can affect, apart from those of [`RUST_STEPS`]. Paths and step names are prefixes, and the first
 /// row that matches counts. A path without a row can affect every step.
 const PATHS: &[(&str, &[&str])] = &[
+    (".github/", &[]),
     ("README.md", &[]),
     (DOCS, &[]),
     ("helm/", &["chart: ", "compatibility"]),
@@ -26,6 +27,7 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/conformance/protocols/zeromq/", &["Python lints", "conformance: zeromq"]),
     ("cluster-tests/conformance/python/behaviours/", &["conformance: behaviours"]),
     ("cluster-tests/conformance/", &["Python lints", "conformance: ", "manual: "]),
+    ("cluster-tests/containers/", &["Python lints"]),
     ("cluster-tests/faults/", &["faults", "rolling upgrade"]),
     ("cluster-tests/fuzz/", &[]),
     ("cluster-tests/installers/", &["Python lints"]),

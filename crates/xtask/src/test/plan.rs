@@ -10,7 +10,7 @@ use std::{
 use anyhow::Result;
 
 use crate::{
-    cargo, chart, faults, fuzz, install, lints, openstack, page,
+    cargo, chart, faults, fuzz, image, install, lints, openstack, page, release,
     released::{self, Build},
     rocksdb, shell, shipped, sim, tidy, verify,
 };
@@ -188,6 +188,7 @@ fn cluster_tests(is_full: bool) -> Stage {
         step("build the earlier releases", build_earlier_releases).needing(Built::RocksDb),
         step("dependencies", verify::dependencies).needing(Built::Nothing),
         step("rustdoc", verify::documentation).needing(Built::RocksDb),
+        step("workflows", lints::check_workflows).needing(Built::Nothing),
         step("Rust API", released::check_rust_api).needing(Built::Nothing),
     ];
     vec![
@@ -216,6 +217,8 @@ fn release_tests() -> Stage {
             faults::test_shim(root).and_then(|()| with_release(root, true, |old| faults::full(root, old)))
         }),
         step("manual: shell blocks", shell_blocks),
+        step("containers", |root| image::try_out(root, &shipped::debian_broker()?)).needing(Built::Packages),
+        step("installers", shipped::check_installers).needing(Built::Packages),
         step("client tests of the releases", |root| released::clients::run(root, &cargo::binary(cargo::BROKER)?)),
     ];
     let computing = [
@@ -226,6 +229,7 @@ fn release_tests() -> Stage {
             shell::run(tests.args(["--lib", "scaling::index"]).env("QUORATE_FULL_SIZES", "1"))
         })
         .needing(Built::Tests),
+        step("release files", release::check).needing(Built::Packages),
         step("libFuzzer", fuzz::bounded).needing(Built::Tests),
         Step { tests_last_commit: true, ..step("cargo install --git", shipped::check_cargo_install) }
             .needing(Built::RocksDb),
