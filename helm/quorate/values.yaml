@@ -165,7 +165,7 @@ service:
 
 # Exposes the management UI and the HTTP API outside Kubernetes.
 ingress:
-  # Whether to create an Ingress.
+  # Whether to create an Ingress. Metrics on the management ports then need a login, unless config.management.public_metrics is true. Port 15692 needs none.
   enabled: false
   # Empty: the default class.
   className: ""

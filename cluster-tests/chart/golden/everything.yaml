@@ -675,6 +675,8 @@ spec:
           value: "*:5555"
         - name: RUST_BACKTRACE
           value: "1"
+        - name: QUORATE_MANAGEMENT_PUBLIC_METRICS
+          value: "false"
         - name: TMPDIR
           value: /var/lib/quorate
         image: quorate:0.5.0
@@ -1115,7 +1117,7 @@ spec:
   podMetricsEndpoints:
   - interval: 30s
     path: /metrics
-    port: http
+    port: prometheus
   selector:
     matchLabels:
       app.kubernetes.io/component: node
@@ -1394,7 +1396,7 @@ spec:
   endpoints:
   - interval: 30s
     path: /metrics
-    port: http
+    port: prometheus
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:

@@ -1,6 +1,9 @@
 # Clients and administrators outside of Kubernetes.
 # renders: path_prefix = "/broker"
 # lacks: mq-quorate-management
+# renders: public_metrics = "on"
+# lacks: PUBLIC_METRICS
+config: { management: { public_metrics: true } }
 service:
   type: LoadBalancer
   annotations: { external-dns.alpha.kubernetes.io/hostname: mq.example.org }

@@ -224,6 +224,11 @@ imagePullSecrets:
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
 {{- end }}
+{{- /* A variable, because earlier images ignore it, while they refuse an unknown key in the file. */}}
+{{- $isChosen := or (not (kindIs "invalid" ((.Values.config).management).public_metrics)) (contains "QUORATE_MANAGEMENT_PUBLIC_METRICS" (toJson .Values.extraEnv)) }}
+{{- if and .Values.ingress.enabled (not $isChosen) }}
+- { name: QUORATE_MANAGEMENT_PUBLIC_METRICS, value: "false" }
+{{- end }}
 {{- /* For a backup that is piped to restore-queue. The root is read-only, and an emptyDir would make `kubectl drain` refuse the pod. */}}
 {{- if not (regexMatch `"name":"TMPDIR"|"mountPath":"/tmp/?"` (list .Values.extraEnv .Values.extraVolumeMounts .Values.overrides | toJson)) }}
 - { name: TMPDIR, value: /var/lib/quorate }

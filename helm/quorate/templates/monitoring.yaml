@@ -10,7 +10,7 @@ spec:
       {{- include "quorate.releaseLabels" . | nindent 6 }}
       app.kubernetes.io/component: nodes
   endpoints:
-    - { port: http, path: /metrics, interval: {{ .Values.metrics.serviceMonitor.interval }} }
+    - { port: prometheus, path: /metrics, interval: {{ .Values.metrics.serviceMonitor.interval }} }
 {{- end }}
 {{- if .Values.metrics.serviceMonitor.enabled }}
 {{- include "quorate.object" (list . "serviceMonitor" (include "quorate.serviceMonitor" .)) }}
@@ -25,7 +25,7 @@ spec:
   selector:
     matchLabels: {{- include "quorate.nodeLabels" . | nindent 6 }}
   podMetricsEndpoints:
-    - { port: http, path: /metrics, interval: {{ .Values.metrics.podMonitor.interval }} }
+    - { port: prometheus, path: /metrics, interval: {{ .Values.metrics.podMonitor.interval }} }
 {{- end }}
 {{- if .Values.metrics.podMonitor.enabled }}
 {{- include "quorate.object" (list . "podMonitor" (include "quorate.podMonitor" .)) }}

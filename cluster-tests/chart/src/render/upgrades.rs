@@ -15,8 +15,9 @@ use crate::{
     manifest::{self, object, of_kind, text, title},
 };
 
-/// The cases that are upgraded. Between them they have all that Helm generates.
-const UPGRADED: [&str; 3] = ["default", "tls-only", "everything"];
+/// The cases that are upgraded. Between them they have all that Helm generates, and definitions that only an upgrade which
+/// introduces them may refuse.
+const UPGRADED: [&str; 4] = ["default", "tls-only", "everything", "definitions-replace-first-user"];
 /// Helm asks a server for what there is, and not what it thinks of the objects.
 const ASKING: [&str; 4] = ["--is-upgrade", "--dry-run=server", "--disable-openapi-validation", "--kube-apiserver"];
 

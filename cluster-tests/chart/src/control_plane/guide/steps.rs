@@ -36,9 +36,10 @@ const UNDER_LOAD: [Step; 5] = [
     ("5 -> 3 nodes: none restarts", |guide| resize(guide, 3)),
 ];
 
-const AFTERWARDS: [Step; 10] = [
+const AFTERWARDS: [Step; 11] = [
     ("kubectl exec adds a user", add_user),
     ("an imported guest logs in only from a node's pod", check_guest),
+    ("with an Ingress, only the Prometheus port has metrics without a login", check_metrics),
     ("definitions that would replace the administrator: a refusal, or a warning", refuse_definitions),
     ("a backup that cannot start fails at its deadline", time_out_backup),
     ("a backup, and a queue restored by a Job and from a pipe", restore_queue),
@@ -138,7 +139,20 @@ fn add_user(guide: &Guide<'_>) -> Result<()> {
 
 fn check_guest(guide: &Guide<'_>) -> Result<()> {
     guide.shell("kubectl exec -n messaging mq-quorate-0 -- quorate ctl --user guest --password guest users list")?;
-    expect_unauthorized(Broker::new("guest", "guest").get(address(guide.stage, "")?, "/api/whoami"))
+    let answer = Broker::new("guest", "guest").get(address(guide.stage, "")?, "/api/whoami");
+    let error = answer.as_ref().err().and_then(|error| error.downcast_ref());
+    ensure!(matches!(error, Some(ureq::Error::StatusCode(401))), "instead of 401: {answer:?}");
+    Ok(())
+}
+
+fn check_metrics(guide: &Guide<'_>) -> Result<()> {
+    let pod = guide.stage.object("pods", "0")?;
+    let client = ureq::Agent::config_builder().proxy(None).http_status_as_error(false).build().new_agent();
+    for (port, expected) in [(15672, 401), (15692, 200)] {
+        let status = client.get(format!("http://{}:{port}/metrics", text(&pod["status"]["podIP"]))).call()?.status();
+        ensure!(status == expected, "port {port} answers {status}");
+    }
+    Ok(())
 }
 
 fn refuse_definitions(guide: &Guide<'_>) -> Result<()> {
@@ -266,12 +280,6 @@ fn expect_orders(stage: &Stage) -> Result<()> {
         ensure!(bodies.iter().cloned().eq((0..ORDERS).map(|number| number.to_string())), "the queue has {bodies:?}");
         Ok(())
     })
-}
-
-fn expect_unauthorized(answer: Result<Value>) -> Result<()> {
-    let status = answer.as_ref().err().and_then(|error| error.downcast_ref());
-    ensure!(matches!(status, Some(ureq::Error::StatusCode(401))), "instead of 401: {answer:?}");
-    Ok(())
 }
 
 fn admin(stage: &Stage) -> Result<Broker> {
