@@ -213,6 +213,7 @@ fn release_tests() -> Stage {
         step("chart: pods", |root| {
             with_release(root, true, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
         }),
+        step("chart: kubelet", |root| chart::on_kubelet(root, &shipped::debian_broker()?)).needing(Built::Packages),
         step("faults", |root| {
             faults::test_shim(root).and_then(|()| with_release(root, true, |old| faults::full(root, old)))
         }),
