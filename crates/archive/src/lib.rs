@@ -2,15 +2,20 @@
 //!
 //! ```text
 //! archive  = MAGIC | manifest | group 0 (the metadata) | .. | group `shards`
-//! group    = segment* | blob* | end
+//! group    = segment* | live? | blob* | end
 //! frame    = kind u8 | key u64 | length u32 | CRC-32 of the payload | CRC-32 of the chain | payload
 //! manifest = kind 1, key: version, payload: id u64 | time u64 | shards u32 | blobs u64 | pause u64 | cluster name
 //!            version 2 has before the name: count u32 | group u32, for each that is left out
+//!            version 3, a round, has there instead: cluster id | generation | (term | next index) for each group
 //! segment  = kind 2, key and payload: a segment of the machine's snapshot
 //! blob     = kind 3, key: log index, payload: the entry's message records
 //! end      = kind 4
 //! failure  = kind 5, payload: why the backup has failed. It replaces the rest of the archive.
+//! live     = kind 6, only in a round, payload: the runs of all indexes whose blobs the state refers to
 //! ```
+//! A round leaves out the blobs that its reader has, and has only the end of a group that has not changed. What version 3
+//! adds is written in LEB128, with a count before each list. [`rounds`] stores rounds, and joins them to an archive.
+//!
 //! A group's chain covers the archive's id, the group's number, and the first 17 bytes of each of its frames so far.
 //! So a frame that is missing, moved or from another archive is noticed, and each leader can write its group alone.
 //! The chain of a manifest or a failure covers only that frame.
@@ -19,17 +24,23 @@
 //!
 //! Architecture invariant: segments and blobs are opaque here, and no length is used before its checksum matches.
 
+mod origin;
 pub mod packing;
 mod read;
+pub mod rounds;
+mod runs;
 mod write;
 
+pub use origin::{Base, Mark, Origin};
 pub use read::{Error, Item, Reader};
+pub use runs::Runs;
 pub use write::{GroupWriter, failure};
 
 const MAGIC: &[u8; 16] = b"quorate backup\n\0";
 const VERSION: u64 = 1;
 /// The version of an archive that leaves groups out, so that older readers do not take it for complete.
 const VERSION_PARTIAL: u64 = 2;
+const VERSION_ROUND: u64 = 3;
 const HEAD_BYTES: usize = 21;
 /// The part of a head that the chain covers.
 const CHAINED_BYTES: usize = 17;
@@ -39,6 +50,9 @@ const SEGMENT: u8 = 2;
 const BLOB: u8 = 3;
 const END: u8 = 4;
 const FAILURE: u8 = 5;
+const LIVE: u8 = 6;
+/// The only frame after the manifest in the plain files of [`rounds`].
+const INDEX: u8 = 7;
 
 /// Describes an archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,6 +71,8 @@ pub struct Manifest {
     pub cluster_name: String,
     /// The groups that had queues but were unavailable. The archive has them without any state.
     pub left_out: Vec<u32>,
+    /// Set for a round, which never leaves a group out.
+    pub origin: Option<Origin>,
 }
 
 /// The running checksum of frame heads.

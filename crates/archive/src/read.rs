@@ -5,7 +5,8 @@ use std::io::{self, Read};
 use bytes::{Buf, Bytes};
 
 use crate::{
-    BLOB, CHAINED_BYTES, Chain, END, FAILURE, HEAD_BYTES, MAGIC, MANIFEST, Manifest, SEGMENT, VERSION, VERSION_PARTIAL,
+    BLOB, CHAINED_BYTES, Chain, END, FAILURE, HEAD_BYTES, LIVE, MAGIC, MANIFEST, Manifest, Origin, Runs, SEGMENT,
+    VERSION, VERSION_PARTIAL, VERSION_ROUND,
 };
 
 /// The most memory that is reserved for a payload before it has come. Unit: bytes.
@@ -39,6 +40,8 @@ pub enum Error {
 pub enum Item {
     /// A segment of the machine's snapshot, with its key.
     Segment(u64, Bytes),
+    /// In a round: the indexes of all blobs that the state refers to.
+    Live(Runs),
     /// A blob, with its log index.
     Blob(u64, Bytes),
     /// The end of the group.
@@ -68,7 +71,7 @@ impl<R: Read> Reader<R> {
             return Err(Error::NoArchive);
         }
         this.manifest = match this.frame()? {
-            (MANIFEST, version @ (VERSION | VERSION_PARTIAL), payload) => {
+            (MANIFEST, version @ (VERSION | VERSION_PARTIAL | VERSION_ROUND), payload) => {
                 manifest(version, payload).ok_or(Error::Damaged(0))?
             }
             (MANIFEST, version, _) => return Err(Error::Version(version)),
@@ -97,6 +100,9 @@ impl<R: Read> Reader<R> {
         Ok(Some(match self.frame()? {
             (SEGMENT, key, segment) => Item::Segment(key, segment),
             (BLOB, index, blob) => Item::Blob(index, blob),
+            (LIVE, _, mut runs) if self.manifest.origin.is_some() => {
+                Item::Live(Runs::decode(&mut runs).ok_or(Error::Damaged(start))?)
+            }
             (END, ..) => {
                 let next = (group < self.manifest.shards).then(|| group + 1);
                 self.group = next;
@@ -111,7 +117,7 @@ impl<R: Read> Reader<R> {
         }))
     }
 
-    fn frame(&mut self) -> Result<(u8, u64, Bytes), Error> {
+    pub(crate) fn frame(&mut self) -> Result<(u8, u64, Bytes), Error> {
         let start = self.position;
         let mut head = self.exactly(HEAD_BYTES)?;
         self.chain = if head[0] == FAILURE { Chain::default() } else { self.chain }.with(&head[..CHAINED_BYTES]);
@@ -149,6 +155,7 @@ fn manifest(version: u64, mut payload: Bytes) -> Option<Manifest> {
         blobs: payload.try_get_u64_le().ok()?,
         pause_us: payload.try_get_u64_le().ok()?,
         left_out: if version == VERSION_PARTIAL { groups(&mut payload)? } else { Vec::new() },
+        origin: if version == VERSION_ROUND { Some(Origin::decode(&mut payload)?) } else { None },
         cluster_name: String::from_utf8(payload.into()).ok()?,
     })
 }

@@ -59,8 +59,8 @@ fn a_failure_and_a_later_version_are_named() {
     let failed = [frames(1)[..2].concat(), failure("why").into()].concat();
     assert!(matches!(read(&failed), Err(Error::Failed(why)) if why == "why"));
     let mut later = BytesMut::from(&MAGIC[..]);
-    write::frame(&mut Chain::default(), MANIFEST, 3, &[], &mut later);
-    assert!(matches!(read(&later), Err(Error::Version(3))));
+    write::frame(&mut Chain::default(), MANIFEST, 4, &[], &mut later);
+    assert!(matches!(read(&later), Err(Error::Version(4))));
 }
 
 #[test]

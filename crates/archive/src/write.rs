@@ -2,7 +2,9 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::{BLOB, Chain, END, FAILURE, MAGIC, MANIFEST, Manifest, SEGMENT, VERSION, VERSION_PARTIAL};
+use crate::{
+    BLOB, Chain, END, FAILURE, LIVE, MAGIC, MANIFEST, Manifest, Runs, SEGMENT, VERSION, VERSION_PARTIAL, VERSION_ROUND,
+};
 
 /// Writes one group: its segments, then its blobs, then its end.
 #[derive(Debug)]
@@ -17,7 +19,14 @@ impl Manifest {
         payload.put_u32_le(self.shards);
         payload.put_u64_le(self.blobs);
         payload.put_u64_le(self.pause_us);
-        let version = if self.left_out.is_empty() { VERSION } else { VERSION_PARTIAL };
+        let version = match &self.origin {
+            Some(origin) => {
+                origin.encode(&mut payload);
+                VERSION_ROUND
+            }
+            None if self.left_out.is_empty() => VERSION,
+            None => VERSION_PARTIAL,
+        };
         if version == VERSION_PARTIAL {
             payload.put_u32_le(u32::try_from(self.left_out.len()).expect("groups have 32-bit numbers"));
             self.left_out.iter().for_each(|group| payload.put_u32_le(*group));
@@ -37,6 +46,13 @@ impl GroupWriter {
     /// Appends a segment of the machine's snapshot.
     pub fn segment(&mut self, key: u64, segment: &[u8], out: &mut BytesMut) {
         frame(&mut self.0, SEGMENT, key, segment, out);
+    }
+
+    /// Appends the indexes of all blobs that the state refers to. Only a round has them.
+    pub fn live(&mut self, indexes: &Runs, out: &mut BytesMut) {
+        let mut payload = Vec::new();
+        indexes.encode(&mut payload);
+        frame(&mut self.0, LIVE, 0, &payload, out);
     }
 
     /// Appends the blob of a log entry.

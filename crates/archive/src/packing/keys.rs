@@ -11,7 +11,16 @@ use super::error::KeyError;
 pub(super) const RECIPIENTS_MAX: usize = 64;
 
 /// A public key to which a backup is encrypted.
-pub struct Recipient(Box<dyn age::Recipient>);
+pub struct Recipient(Box<dyn age::Recipient>, Fingerprint);
+
+/// Tells keys apart, but not against an adversary.
+type Fingerprint = u32;
+
+impl Recipient {
+    pub(crate) fn fingerprint(&self) -> u32 {
+        self.1
+    }
+}
 
 /// A secret key that opens a backup.
 pub struct Identity(pub(super) Box<dyn age::Identity>);
@@ -20,11 +29,12 @@ impl FromStr for Recipient {
     type Err = KeyError;
 
     fn from_str(text: &str) -> Result<Self, KeyError> {
+        let fingerprint = crc32fast::hash(text.as_bytes());
         if let Ok(key) = text.parse::<x25519::Recipient>() {
-            return Ok(Recipient(Box::new(key)));
+            return Ok(Recipient(Box::new(key), fingerprint));
         }
         match text.parse::<pq::Recipient>() {
-            Ok(key) => Ok(Recipient(Box::new(key))),
+            Ok(key) => Ok(Recipient(Box::new(key), fingerprint)),
             Err(_) if text.contains("AGE-SECRET-KEY-") => Err(KeyError::Secret),
             Err(_) => Err(KeyError::NoRecipient),
         }
@@ -49,7 +59,7 @@ impl FromStr for Identity {
 /// Generates a pair of keys.
 pub(super) fn generate() -> (Recipient, Identity) {
     let secret = x25519::Identity::generate();
-    (Recipient(Box::new(secret.to_public())), Identity(Box::new(secret)))
+    (Recipient(Box::new(secret.to_public()), 0), Identity(Box::new(secret)))
 }
 
 /// Generates the key of one file, and wraps it for each recipient.
