@@ -39,7 +39,7 @@ pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome)
     for Producer { node, boot } in machine.producers() {
         machine.producers.fence(node, boot);
     }
-    let first = restart.generation.min(GENERATION_MAX) * stream::GENERATION_SIZE;
+    let first = first_of(restart.generation);
     for id in &restart.queues {
         if let Some(queue) = machine.queues.get_mut(id).map(Arc::make_mut) {
             queue.next_position = queue.next_position.max(first);
@@ -51,6 +51,23 @@ pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome)
         }
     }
     Reply::Done
+}
+
+impl Machine {
+    /// Lets all streams continue at the first offset of a generation, in an entry of its own. Queues stay as they are.
+    pub fn skip_offsets(&mut self, generation: u64) {
+        let out = &mut Outcome::default();
+        self.live.open(self.next_index);
+        self.next_index += 1;
+        for id in Vec::from_iter(self.queues().filter(|id| !self.queues.contains_key(id))) {
+            self.with_streams(&Scope::default(), out, |streams, cx| streams.skip_to(id, first_of(generation), cx));
+        }
+        self.live.close(false, &mut out.dead);
+    }
+}
+
+fn first_of(generation: u64) -> u64 {
+    generation.min(GENERATION_MAX) * stream::GENERATION_SIZE
 }
 
 fn follow_moves(machine: &mut Machine, restart: &Restart, out: &mut Outcome) {

@@ -236,6 +236,7 @@ pub struct MetaMachine {
     proposals: Proposals,
     unfinished: Option<Unfinished>,
     last_command: Option<&'static str>,
+    next_index: Option<u64>,
     encoding: Arc<Encoding>,
 }
 
@@ -272,8 +273,14 @@ impl MetaMachine {
             proposals: Proposals::default(),
             unfinished: None,
             last_command: None,
+            next_index: None,
             encoding: Arc::default(),
         }
+    }
+
+    /// Returns the index after the last batch that was applied; `None` if a snapshot has come since.
+    pub fn next_index(&self) -> Option<u64> {
+        self.next_index
     }
 
     /// Applies the waiting chunks until a command is left unfinished, or the step has changed much.
@@ -341,6 +348,7 @@ impl Machine for MetaMachine {
     fn apply(&mut self, at: EntryAt, batch: &Batch) {
         let (now, chunks) = batcher::disassemble(batch.head.clone())
             .expect("a committed entry has the layout of a version this node knows");
+        self.next_index = Some(at.index + 1);
         self.unfinished = Some(Unfinished { at, now, begun: None, chunks: chunks.into_iter().collect() });
         self.step();
     }
@@ -410,7 +418,7 @@ impl Machine for MetaMachine {
 
     fn restore(&mut self, segments: Vec<(u64, Bytes)>) -> Result<(), proto::DecodeError> {
         let Replay { machine, proposals } = Replay::restore(segments)?;
-        self.proposals = proposals;
+        (self.proposals, self.next_index) = (proposals, None);
         // Dropped outside the lock, since that takes long for large metadata.
         let replaced = std::mem::replace(&mut *self.state.machine.write(), machine);
         drop(replaced);

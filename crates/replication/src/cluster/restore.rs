@@ -79,7 +79,7 @@ pub fn into_store(
     let (node, now) =
         (Founding::found_alone(config, contents.manifest().shards, store)?, config.environment.clock.now());
     let mut metadata = without_members(&contents.metadata, contents.generation(), node, now)?;
-    if !contents.manifest().left_out.is_empty() {
+    if contents.begins_generation() {
         metadata.apply(&Command::adopt(Capability::PartialRestore.format()), now);
     }
     install(store, (GroupId::META, node), 0, proto::metadata::encode_snapshot(&metadata), Vec::new())?;

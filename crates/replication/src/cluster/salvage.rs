@@ -106,6 +106,7 @@ pub fn write(source: Source<'_>, id: u64, now: Timestamp, out: &mut dyn Write) -
         blobs: shards.iter().map(|shard| shard.queues.live_entries()).sum(),
         pause_us: 0,
         cluster_name: String::from_utf8_lossy(&name).into_owned(),
+        origin: None,
         left_out: report.absent.iter().map(|group| group.0).collect(),
     };
     out.write_all(&manifest.encode())?;

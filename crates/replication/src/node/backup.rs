@@ -4,6 +4,7 @@
 
 mod leader;
 mod pages;
+mod round;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -11,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use archive::Manifest;
+use archive::{Base, Manifest};
 use bytes::Bytes;
 use futures_util::future::{join_all, try_join_all};
 use prost::Message as _;
@@ -78,13 +79,13 @@ impl Replication {
         Box::pin(async move {
             let [earlier @ .., last] = PAUSES_MS;
             for pause_ms_max in earlier {
-                match this.cut(pause_ms_max, may_leave_out).await {
+                match this.cut(pause_ms_max, may_leave_out, None).await {
                     Ok(backup) => return Ok(backup),
                     Err(error) => tracing::info!(%error, "cannot take the cut of a backup, trying again"),
                 }
                 sleep(RETRY_DELAY).await;
             }
-            this.cut(last, may_leave_out).await
+            this.cut(last, may_leave_out, None).await
         })
     }
 
@@ -105,7 +106,8 @@ impl Replication {
         Err(BackupError(format!("group {group} has no leader: {advice}")))
     }
 
-    async fn cut(&self, pause_ms_max: u64, may_leave_out: bool) -> Result<Backup, BackupError> {
+    /// With a base, the cut is that of a round.
+    async fn cut(&self, pause_ms_max: u64, may_leave_out: bool, base: Option<&Base>) -> Result<Backup, BackupError> {
         let (inner, id) = (&self.0, rand::random::<u64>() | 1);
         let (mut sources, mut led) = (VecDeque::new(), BTreeMap::<NodeId, Vec<u32>>::new());
         let shards = inner.host.shard_count();
@@ -122,10 +124,11 @@ impl Replication {
         let keeping = keep_alive(Arc::clone(inner), id, led.keys().copied().collect(), ended);
         telemetry::spawn(TaskKind::Background, "backup", keeping);
         let ask_all = |step, limit| {
+            let base = base.filter(|_| step == Step::Pause).map(Base::encode).unwrap_or_default();
             try_join_all(led.iter().map(move |(node, groups)| {
                 inner.ask_backup(
                     *node,
-                    BackupRequest { groups: groups.clone(), pause_ms_max, ..request(id, step) },
+                    BackupRequest { groups: groups.clone(), pause_ms_max, base: base.clone(), ..request(id, step) },
                     limit,
                 )
             }))
@@ -143,6 +146,7 @@ impl Replication {
             return Err(BackupError(format!("group {group} has no leader")));
         }
         let manifest = Manifest {
+            origin: base.map(|_| round::origin(inner, shards, &cuts)).transpose()?,
             left_out,
             id,
             time_ms,

@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, io::Read};
 
 use archive::{Item, Manifest, Reader};
-use capabilities::Level;
+use capabilities::{Capability, Level};
 use queue::{At, Chunk, Outcome};
-use replication_core::queues::settings::restart_commands;
+use replication_core::queues::settings::{create_command, restart_commands};
 use types::{Blob, GroupId, Timestamp};
 
 use super::Error;
@@ -71,9 +71,15 @@ impl<R: Read> Contents<R> {
         self.reader.manifest()
     }
 
+    /// Returns whether the old cluster has given out numbers that the archive lacks, and that must not come again.
+    pub(super) fn begins_generation(&self) -> bool {
+        !self.manifest().left_out.is_empty() || self.manifest().origin.is_some()
+    }
+
     /// Returns the generation of the restored cluster.
     pub(super) fn generation(&self) -> u64 {
-        self.metadata.cluster().generation + u64::from(!self.manifest().left_out.is_empty())
+        let of_rounds = self.manifest().origin.as_ref().map_or(0, |origin| origin.generation);
+        self.metadata.cluster().generation.max(of_rounds).saturating_add(self.begins_generation().into())
     }
 
     /// Reads the rest of the archive. Only its success shows that the parts are whole.
@@ -138,7 +144,22 @@ impl<R: Read> Contents<R> {
             let at = At { index: queues.next_index(), proposed_at: now };
             queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
         }
+        if self.manifest().origin.is_some() {
+            self.skip_offsets(group, &mut queues);
+        }
         Ok(queues)
+    }
+
+    /// Moves the streams beyond the offsets that the old site gave out after the round (ADR 0080).
+    fn skip_offsets(&self, group: GroupId, queues: &mut queue::Machine) {
+        let mut commands = Vec::from_iter(queues.command_to_follow(Capability::PartialRestore.format()));
+        // A stream that was just declared may not be in its group yet.
+        let is_new = |queue: &&metadata::Queue| queue.is_stream() && queues.stream_state(queue.id).is_none();
+        let new = self.metadata.queues_in_group(group).filter(is_new);
+        commands.extend(new.map(|stream| create_command(&self.metadata, stream.id)));
+        let at = At { index: queues.next_index(), proposed_at: queues.time() };
+        queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
+        queues.skip_offsets(self.generation());
     }
 }
 

@@ -2,15 +2,19 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
+use archive::{Base, Mark};
 use bytes::Bytes;
 use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use prost::Message as _;
-use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
+use proto::generated::peer::{BackupMark, BackupReply, BackupRequest, backup_request::Step};
 use replication_core::{
     api::AlarmKind,
     blocking,
@@ -40,9 +44,13 @@ const NOT_LEADER: &str = "the leader of a group has changed";
 type Reply = Result<BackupReply, String>;
 type Asker = oneshot::Sender<Reply>;
 
-/// The tasks of the backups in which this node takes part, by id.
+/// The backups in which this node takes part.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Tasks(Mutex<BTreeMap<u64, mpsc::Sender<(Step, Asker)>>>);
+pub(in crate::node) struct Tasks {
+    by_id: Mutex<BTreeMap<u64, mpsc::Sender<(Step, Asker)>>>,
+    /// The time of the last round that a follower has stored.
+    pub(super) stored_ms: AtomicU64,
+}
 
 struct Task {
     inner: Arc<Inner>,
@@ -61,6 +69,9 @@ struct Paused<M: Machine> {
 /// Answers the node that directs a backup.
 pub(in crate::node) async fn answer(inner: Arc<Inner>, request: BackupRequest) -> Bytes {
     let id = request.id;
+    if request.stored_ms > 0 {
+        inner.backups.stored_ms.store(request.stored_ms, Ordering::Relaxed);
+    }
     let reply = pass_on(inner, request).await.unwrap_or_else(|error| BackupReply { error, ..BackupReply::default() });
     BackupReply { id, ..reply }.encode_to_vec().into()
 }
@@ -68,7 +79,7 @@ pub(in crate::node) async fn answer(inner: Arc<Inner>, request: BackupRequest) -
 async fn pass_on(inner: Arc<Inner>, request: BackupRequest) -> Reply {
     let (id, step, (asker, reply)) = (request.id, request.step(), oneshot::channel());
     {
-        let mut tasks = inner.backups.0.lock();
+        let mut tasks = inner.backups.by_id.lock();
         tasks.retain(|_, task| !task.is_closed());
         if inner.host.alarms.standing().contains(&(inner.identity.node, AlarmKind::Disk)) {
             tasks.clear();
@@ -138,25 +149,37 @@ impl Task {
     }
 
     async fn cut(&mut self, request: &BackupRequest) -> Result<VecDeque<Pages>, String> {
+        let base = Some(request.base.clone()).filter(|base| !base.is_empty());
+        let base = base.map(|base| Base::decode(base).ok_or("it cannot read what the follower has")).transpose()?;
         let (begin, inner, id) = (Instant::now(), Arc::clone(&self.inner), self.id);
         let paused = timeout_at(begin + Duration::from_millis(request.pause_ms_max), self.pause(&request.groups));
         let (mut meta, mut shards) = paused.await.map_err(|_| "its groups did not finish their writes in time")??;
         let view = inner.host.store.view_blobs().ok_or("its store cannot be backed up")?;
         let (mut groups, mut blobs) = (VecDeque::new(), 0);
-        let mut deciding_groups = BTreeSet::new();
+        let (mut deciding_groups, mut marks, mut generation) = (BTreeSet::new(), Vec::new(), 0);
         for shard in &mut shards {
             let queues = shard.resume(|machine| machine.queues().clone())?;
             blobs += queues.live_entries();
             deciding_groups
                 .extend(queues.prepared().iter().filter_map(|one| one.header.groups.first()).map(|group| group.0));
-            groups.push_back(Pages::of_shard(id, shard.group.id, queues, Arc::clone(&view)));
+            let (group, mark) = (shard.group.id, shard.mark(queues.next_index()));
+            marks.push(mark);
+            groups.push_back(if is_held(base.as_ref(), mark) {
+                Pages::of_segments(id, group, Vec::new(), Arc::clone(&view))
+            } else {
+                Pages::of_shard(id, group, queues, Arc::clone(&view), base.as_ref())
+            });
         }
         let pause_us = u64::try_from(begin.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut empty_groups = Vec::new();
         // Large metadata takes a while to encode. Only declarations wait for that.
         if let Some(meta) = &mut meta {
             empty_groups.extend((1..=inner.host.shard_count()).filter(|group| inner.is_empty(GroupId(*group))));
-            let segments = self.blocking(move || proto::metadata::encode_snapshot(&inner.host.meta.read())).await?;
+            generation = inner.host.meta.read().cluster().generation;
+            let mark = meta.mark(meta.group.machine.lock().next_index().unwrap_or(0));
+            marks.push(mark);
+            let encode = move || proto::metadata::encode_snapshot(&inner.host.meta.read());
+            let segments = if is_held(base.as_ref(), mark) { Vec::new() } else { self.blocking(encode).await? };
             meta.resume(|_| ())?;
             groups.push_front(Pages::of_segments(id, GroupId::META, segments, view));
         }
@@ -169,6 +192,8 @@ impl Task {
             blobs,
             pause_us,
             empty_groups,
+            marks,
+            generation,
             deciding_groups: deciding_groups.into_iter().collect(),
             shards: self.inner.host.shard_count(),
             ..BackupReply::default()
@@ -224,7 +249,17 @@ impl Task {
     }
 }
 
+/// Returns whether the reader of a round has all of a group as it is now.
+fn is_held(base: Option<&Base>, BackupMark { group, term, next_index }: BackupMark) -> bool {
+    let held = base.and_then(|base| base.of_group(group));
+    held.is_some_and(|(mark, wanted)| mark == Mark { term, next_index } && wanted.is_empty())
+}
+
 impl<M: Machine> Paused<M> {
+    fn mark(&self, next_index: u64) -> BackupMark {
+        BackupMark { group: self.group.id.0, term: self.term.unwrap_or(0), next_index }
+    }
+
     fn new(group: Option<&Arc<Group<M>>>) -> Result<Self, &'static str> {
         let group = Arc::clone(group.filter(|group| group.is_leader()).ok_or(NOT_LEADER)?);
         Ok(Paused { pause: Some(group.batcher.pause()), term: None, group })

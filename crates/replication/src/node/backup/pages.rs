@@ -2,7 +2,7 @@
 
 use std::vec;
 
-use archive::GroupWriter;
+use archive::{Base, GroupWriter, Runs};
 use bytes::{Bytes, BytesMut};
 use proto::generated::peer::BackupReply;
 use storage::BlobView;
@@ -31,6 +31,10 @@ pub(super) struct Pages {
     queues: Option<queue::Machine>,
     segments: vec::IntoIter<(u64, Bytes)>,
     indexes: vec::IntoIter<u64>,
+    /// For a round: the reader has the live blobs below this index, except for these.
+    held: Option<(u64, Runs)>,
+    /// For a round, until it is written: the indexes of all live blobs.
+    live: Option<Runs>,
     view: BlobView,
     writer: GroupWriter,
     unsent: Bytes,
@@ -48,6 +52,8 @@ impl Pages {
             queues: None,
             segments,
             indexes,
+            held: None,
+            live: None,
             view,
             writer,
             unsent: Bytes::new(),
@@ -55,8 +61,16 @@ impl Pages {
         }
     }
 
-    pub(super) fn of_shard(id: u64, group: GroupId, queues: queue::Machine, view: BlobView) -> Self {
+    pub(super) fn of_shard(
+        id: u64,
+        group: GroupId,
+        queues: queue::Machine,
+        view: BlobView,
+        base: Option<&Base>,
+    ) -> Self {
+        let held = |base: &Base| base.of_group(group.0).map(|(mark, wanted)| (mark.next_index, wanted.clone()));
         Pages {
+            held: base.map(|base| held(base).unwrap_or_default()),
             counts: Some(queues.reference_counts()),
             queues: Some(queues),
             ..Pages::of_segments(id, group, Vec::new(), view)
@@ -66,7 +80,12 @@ impl Pages {
     /// May wait for the disk.
     pub(super) fn next_page(&mut self) -> Result<BackupReply, Unreadable> {
         if let Some(queues) = self.queues.take() {
-            (self.segments, self.indexes) = (queues.snapshot().into_iter(), queues.live_indexes().into_iter());
+            let mut indexes = queues.live_indexes();
+            if let Some((next_index, wanted)) = self.held.take() {
+                self.live = Some(indexes.iter().copied().collect());
+                indexes.retain(|index| *index >= next_index || wanted.contains(*index));
+            }
+            (self.segments, self.indexes) = (queues.snapshot().into_iter(), indexes.into_iter());
         }
         if self.unsent.is_empty() {
             self.unsent = self.next_frames()?;
@@ -81,6 +100,8 @@ impl Pages {
         while out.len() < PAGE_BYTES && !self.has_ended {
             if let Some((key, segment)) = self.segments.next() {
                 self.writer.segment(key, &segment, &mut out);
+            } else if let Some(live) = self.live.take() {
+                self.writer.live(&live, &mut out);
             } else if let Some(&index) = self.indexes.as_slice().first() {
                 match self.repaired.take().or_else(|| (self.view)(group, index).ok().flatten()) {
                     Some(blob) => self.writer.blob(index, &blob, &mut out),

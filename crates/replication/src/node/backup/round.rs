@@ -1,0 +1,107 @@
+//! Rounds: backups that leave out what their reader has (ADR 0080).
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use archive::{Base, Mark, Origin};
+use futures_util::future::join_all;
+use metadata::Restart;
+use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
+use replication_core::api::BoxFuture;
+
+use super::{Backup, BackupError, PAUSES_MS, request};
+use crate::node::{Inner, Replication};
+
+/// The time for which a follower waits until the other nodes know of its round.
+const TELL_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Replication {
+    /// Takes a cut as [`Replication::backup`] does, whose archive leaves out what `base` has. It has everything if `base`
+    /// is of another history.
+    ///
+    /// # Errors
+    /// When a group cannot take part within the shortest pause. Rounds repeat, so longer pauses would stall the cluster.
+    pub fn backup_round(&self, mut base: Base) -> BoxFuture<Result<Backup, BackupError>> {
+        let this = self.clone();
+        Box::pin(async move {
+            let generation = this.0.host.meta.read().cluster().generation;
+            if base.origin.cluster_id != this.0.identity.cluster_id || base.origin.generation != generation {
+                base = Base::default();
+            }
+            let backup = this.cut(PAUSES_MS[0], false, Some(&base)).await?;
+            if base.origin.marks.is_empty()
+                || backup.manifest.origin.as_ref().is_some_and(|now| continues(now, &base.origin))
+            {
+                return Ok(backup);
+            }
+            drop(backup);
+            this.cut(PAUSES_MS[0], false, Some(&Base::default())).await
+        })
+    }
+
+    /// Tells all nodes the time of a round that a follower has stored. A node that misses it hears of the next.
+    pub fn note_stored_round(&self, stored_ms: u64) -> BoxFuture<()> {
+        let inner = self.0.clone();
+        Box::pin(async move {
+            inner.backups.stored_ms.store(stored_ms, Ordering::Relaxed);
+            let tell =
+                |node| inner.ask_backup(node, BackupRequest { stored_ms, ..request(0, Step::End) }, TELL_TIMEOUT);
+            join_all(inner.host.peers.nodes().into_iter().map(tell)).await;
+        })
+    }
+
+    /// Returns the time of the last stored round of which this node has heard since its start; zero if there is none.
+    pub fn stored_round_ms(&self) -> u64 {
+        self.0.backups.stored_ms.load(Ordering::Relaxed)
+    }
+}
+
+/// Collects the marks of a cut. A group that was absent keeps the default.
+pub(super) fn origin(inner: &Inner, shards: u32, cuts: &[BackupReply]) -> Result<Origin, BackupError> {
+    if cuts.iter().any(|cut| cut.marks.is_empty()) {
+        return Err(BackupError("the version of a node has no rounds; upgrade it".to_owned()));
+    }
+    let mark_of = |group| {
+        let mark = cuts.iter().flat_map(|cut| &cut.marks).find(|mark| mark.group == group && mark.next_index > 0);
+        mark.map_or_else(Mark::default, |mark| Mark { term: mark.term, next_index: mark.next_index })
+    };
+    Ok(Origin {
+        cluster_id: inner.identity.cluster_id.to_vec(),
+        generation: cuts.iter().map(|cut| cut.generation).max().unwrap_or(0),
+        marks: (0..=shards).map(mark_of).collect(),
+    })
+}
+
+/// Returns whether the log indexes of an earlier round of this cluster still name the same entries.
+///
+/// A restart of the metadata alone shows only in its term. A group that went back has come from a copy of its disks.
+fn continues(now: &Origin, earlier: &Origin) -> bool {
+    let goes_on = |(now, earlier): (&Mark, &Mark)| {
+        [now, earlier].contains(&&Mark::default())
+            || (now.term >= earlier.term
+                && now.next_index >= earlier.next_index
+                && Restart::round_after(now.term) == Restart::round_after(earlier.term))
+    };
+    now.generation == earlier.generation
+        && now.marks.len() >= earlier.marks.len()
+        && now.marks.iter().zip(&earlier.marks).all(goes_on)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_later_state_of_the_same_history_continues_a_round() {
+        let at = |generation, term, next_index| Origin {
+            generation,
+            marks: vec![Mark { term, next_index }],
+            ..Origin::default()
+        };
+        for now in [at(1, 5, 50), at(1, 6, 60), at(1, 0, 0)] {
+            assert!(continues(&now, &at(1, 5, 50)), "{now:?}");
+        }
+        for now in [at(2, 5, 50), at(1, 4, 60), at(1, 6, 49), at(1, metadata::term_of_round(1), 60)] {
+            assert!(!continues(&now, &at(1, 5, 50)), "{now:?}");
+        }
+    }
+}
