@@ -6,7 +6,7 @@
 
 use broker_core::{AdminError, Broker};
 use capabilities::Capability;
-use metadata::{Command, DeleteParameter, Machine, PutParameter, Reply};
+use metadata::{Command, DeleteParameter, Machine, PutGlobalParameter, PutParameter, Reply};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -17,6 +17,8 @@ use crate::{Component, run::stream_copy::Checkpoint, secrets};
 const START: &str = "start";
 const PROGRESS: &str = "progress";
 const CLUSTER: &str = "cluster";
+/// A hidden global parameter: the cluster id under which links identify their messages, where a restore has changed it.
+const RECEIPTS_ID: &[u8] = b"\xfflink-receipts";
 
 /// The runtime parameter of a shovel, an upstream or an upstream set.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -251,6 +253,32 @@ pub fn stop_all(machine: &mut Machine) -> usize {
     let commands: Vec<_> = machine.parameters().filter_map(stop).collect();
     commands.iter().for_each(|command| drop(machine.apply(command, types::Timestamp::default())));
     commands.len()
+}
+
+/// Stores the id under which links identify their messages, so that they know their receipts again after a restore. It
+/// is called before a backup, and changes the metadata once.
+///
+/// # Errors
+/// When no majority answers.
+pub async fn prepare_backup(broker: &Broker, cluster_id: &str) -> Result<(), AdminError> {
+    let is_needed = {
+        let machine = broker.read_metadata();
+        machine.global_parameter(RECEIPTS_ID).is_none()
+            && machine.parameters().any(|parameter| Component::parse(parameter.component.as_bytes()).is_some())
+    };
+    if !is_needed {
+        return Ok(());
+    }
+    let name = ShortStr::from_bytes(RECEIPTS_ID.into()).expect("the name is short");
+    broker
+        .change(Command::PutGlobalParameter(PutGlobalParameter { name, value: cluster_id.to_owned() }))
+        .await
+        .map(drop)
+}
+
+/// Returns the id under which links identify their messages: this cluster's, or that of the one that was backed up.
+pub(crate) fn receipts_id<'a>(machine: &'a Machine, cluster_id: &'a str) -> &'a str {
+    machine.global_parameter(RECEIPTS_ID).unwrap_or(cluster_id)
 }
 
 fn sha256(text: &str) -> String {

@@ -129,11 +129,11 @@ impl Local {
     }
 
     /// Returns how the messages of a queue are identified. That helps only a destination in this cluster, and the
-    /// positions of a queue in memory do not outlive its node. A cluster that was recovered from a minority may have
-    /// lost positions, and has a new id.
+    /// positions of a queue in memory do not outlive its node. A forced recovery skips the positions that it may have lost.
     fn identity(&self, queue: &ShortStr) -> Option<Identity> {
         self.link.spec.to.local_vhost()?;
-        let (machine, cluster) = (self.link.node.broker.read_metadata(), &self.link.node.config.cluster_id);
+        let machine = self.link.node.broker.read_metadata();
+        let cluster = crate::store::receipts_id(&machine, &self.link.node.config.cluster_id);
         let queue = machine.queue(self.vhost.as_bytes(), queue.as_bytes()).filter(|queue| !queue.is_local())?;
         // Several links may copy one stream, while a queue's message is moved by any one of them.
         let source = stable_hash(&(cluster, queue.id.0, queue.is_stream().then(|| self.link.course())));
