@@ -62,6 +62,7 @@ pub use definitions::{
     run::{ImportError, Imported, Refused, check as check_definitions, import, import_items},
     turn::ImportProgress,
 };
+pub use last_backup::forget_follower;
 pub use login_methods::LoginMethods;
 pub use metrics_exporter_prometheus::PrometheusHandle;
 pub use node::{Node, Process, combined::View};

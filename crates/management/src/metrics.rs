@@ -9,6 +9,9 @@ pub const REQUESTS: &str = "quorate_http_requests_total";
 /// The time of the last complete backup. It is missing until there has been one.
 pub const LAST_BACKUP: &str = "quorate_backup_last_timestamp_seconds";
 
+/// The time of the last round that a follower has stored; zero without a follower.
+pub const LAST_ROUND: &str = "quorate_backup_round_timestamp_seconds";
+
 /// All metrics of this crate.
 pub const METRICS: &[Metric] = &[
     Metric::counter(REQUESTS, Unit::Count, "HTTP requests served").by(&["route", "status"]),
@@ -16,6 +19,11 @@ pub const METRICS: &[Metric] = &[
         LAST_BACKUP,
         Unit::Seconds,
         "Time of the last complete backup that the cluster has sent, since the Unix epoch",
+    ),
+    Metric::gauge(
+        LAST_ROUND,
+        Unit::Seconds,
+        "Time of the last round that a follower has stored, since the Unix epoch; 0 without a follower",
     ),
 ];
 

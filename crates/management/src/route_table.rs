@@ -28,6 +28,8 @@ pub enum Access {
     Policymaker,
     /// Users with the tag `monitoring`.
     Monitoring,
+    /// Users with the tag `quorate-backup`, who need no other tag for these routes.
+    Backup,
     /// Only administrators.
     Administrator,
 }
@@ -98,6 +100,7 @@ impl Access {
             Access::Permitted => "permitted user",
             Access::Policymaker => "policymaker",
             Access::Monitoring => "monitoring",
+            Access::Backup => "backup",
             Access::Administrator => "administrator",
         }
     }

@@ -31,25 +31,27 @@ const BODY: &str = r#"{"users": [], "value": 1, "name": "x", "node": "x", "type"
     "ackmode": "ack_requeue_true", "count": 1, "encoding": "auto", "routing_key": "x", "properties": {}, "payload": "x",
     "payload_encoding": "string", "to": "x", "action": "sync"}"#;
 /// Users by name, with their tags, and whether they have permissions in the virtual host.
-const USERS: [(&str, &str, bool); 7] = [
+const USERS: [(&str, &str, bool); 8] = [
     ("without-tag", "", true),
     ("managing", "management", false),
     ("managing-vhost", "management", true),
     ("policymaking", "policymaker", true),
     ("monitoring", "monitoring", false),
     ("seeing-all", "monitoring,policymaker", true),
+    ("backing-up", "quorate-backup", false),
     ("administrating", "administrator", false),
 ];
 /// By the word of the reference: who is let in, and who is not. Administrators are asked for what changes nothing only.
-const ACCESS: [(&str, &[&str], &[&str]); 8] = [
+const ACCESS: [(&str, &[&str], &[&str]); 9] = [
     ("everybody", &[""], &[]),
-    ("user", &["managing"], &["", "without-tag"]),
+    ("user", &["managing"], &["", "without-tag", "backing-up"]),
     ("user of the vhost", &["managing-vhost"], &["managing", "monitoring"]),
     ("user of the vhost, monitoring", &["managing-vhost", "monitoring"], &["managing"]),
     ("permitted user", &["managing-vhost"], &["managing", "monitoring"]),
     ("policymaker", &["policymaking"], &["managing-vhost", "monitoring"]),
     ("monitoring", &["monitoring"], &["policymaking"]),
-    ("administrator", &[], &["seeing-all"]),
+    ("backup", &["backing-up"], &["seeing-all"]),
+    ("administrator", &[], &["seeing-all", "backing-up"]),
 ];
 
 /// A node alone, with [`USERS`].
@@ -98,8 +100,9 @@ impl Node {
         let length = BODY.len();
         let head = format!("{method} {path} HTTP/1.1\r\nhost: x\r\n{login}content-type: application/json\r\n");
         stream.write_all(format!("{head}content-length: {length}\r\n\r\n{BODY}").as_bytes()).ok()?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).ok()?;
+        let mut answer = Vec::new();
+        stream.read_to_end(&mut answer).ok()?;
+        let answer = String::from_utf8_lossy(&answer);
         let (head, body) = answer.split_once("\r\n\r\n")?;
         Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
     }

@@ -34,7 +34,7 @@ pub(super) async fn around(
         return Ok(next.run(request).await);
     }
     let (mut parts, body) = request.into_parts();
-    let caller = Caller::authenticate(&parts, &app).await?;
+    let caller = Caller::authenticate(&parts, &app, rule.access).await?;
     authorize(&app, rule, &caller, &mut parts).await?;
     refuse_outdated(&app, rule, &caller)?;
     let share = app.budgets.shares.of(caller.user.as_ref());
@@ -54,7 +54,7 @@ pub(super) async fn around(
 
 /// Keeps users from administering a node that may not know of their deletion. Its token does not depend on the cluster.
 fn refuse_outdated(app: &App, rule: Rule, caller: &Caller) -> Result<(), Failure> {
-    let administers = matches!(rule.access, Access::Administrator | Access::Policymaker);
+    let administers = matches!(rule.access, Access::Administrator | Access::Backup | Access::Policymaker);
     if !administers || caller.user.is_none() || !caller.is_internal() {
         return Ok(());
     }
@@ -66,6 +66,7 @@ async fn authorize(app: &App, rule: Rule, caller: &Caller, parts: &mut Parts) ->
     let allowed = match rule.access {
         Access::Everybody | Access::User => Ok(()),
         Access::Monitoring => caller.monitors(),
+        Access::Backup => caller.backs_up(),
         Access::Administrator => caller.administrates(),
         Access::Vhost if rule.admits_missing_vhost && caller.administrates().is_ok() => Ok(()),
         Access::Vhost | Access::VhostOrMonitoring | Access::Permitted | Access::Policymaker => {

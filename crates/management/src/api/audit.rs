@@ -20,6 +20,9 @@ use crate::outcome::{Outcome, Reason};
 /// What is asked with a body, and changes nothing.
 const QUESTIONS: [&str; 4] = ["/api/login", "/api/quorate/trace", "/api/quorate/may", "/api/quorate/policies/preview"];
 
+/// A follower sends it every few seconds, after the request for a round, which is in the log.
+const STORED_ROUND: &str = "PUT /api/quorate/backup/follower";
+
 /// Whom a request comes from, once that is known.
 #[derive(Clone, Debug, Default)]
 struct Sender(Arc<OnceLock<Who>>);
@@ -57,7 +60,7 @@ pub(super) async fn around(mut request: Request, next: Next) -> Response {
     let reason = || extensions.get::<Reason>().map_or_else(|| status.to_string(), |reason| reason.0.clone());
     if status == StatusCode::UNAUTHORIZED {
         audit::access_refused(who, &format!("{action}: {}", reason()));
-    } else if is_change {
+    } else if is_change && action != STORED_ROUND {
         let detail = extensions.get::<Detail>().map_or("", |detail| &detail.0);
         if status.is_success() {
             audit::changed(who, &action, detail, Ok(()));

@@ -2,6 +2,7 @@
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
+use archive::Base;
 use axum::{
     Extension,
     body::{Body, Bytes},
@@ -12,8 +13,9 @@ use axum::{
 use broker_core::{Broker, request::ForwardId};
 use bytes::Buf;
 use futures_util::{StreamExt, stream};
-use replication::Backup;
+use replication::{Backup, BackupError, BoxFuture, Replication, clock};
 use serde::Deserialize;
+use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 
 use super::{body::receive, messages::failed};
@@ -23,8 +25,11 @@ use crate::{
     last_backup,
     list::columns::Chosen,
     listener::Peer,
-    outcome::{Failure, Outcome, no_content, short},
-    route_table::{Access::Administrator, Routes},
+    outcome::{Failure, Outcome, found_or_not, no_content, short},
+    route_table::{
+        Access::{self, Administrator, Monitoring},
+        Routes,
+    },
 };
 
 /// The most messages in such a request.
@@ -32,12 +37,19 @@ pub const RESTORE_MESSAGES_MAX: usize = 2000;
 /// Unit: bytes per second.
 const RATE_DEFAULT: u64 = 20 * 1024 * 1024;
 const RATE_MIN: u64 = 1_000_000;
+/// Holds the most runs that a follower asks for again, in each of 256 groups. Unit: bytes.
+const BASE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 #[derive(Deserialize)]
 struct Options {
     rate: Option<u64>,
     #[serde(default)]
     skip_unavailable: bool,
+}
+
+#[derive(Deserialize)]
+struct Stored {
+    time_ms: u64,
 }
 
 /// Identifies the first message of a request, so that it can be repeated.
@@ -58,12 +70,25 @@ struct Download {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
+    let rounds = Routes::new("Backup")
+        .at("/quorate/backup/round")
+        .post(
+            Access::Backup,
+            "Streams a backup without what the body says that its reader has; used by `quorate ctl backup follow`",
+            round,
+        )
+        .with_bodies_of(BASE_BYTES_MAX)
+        .at("/quorate/backup/follower")
+        .get(Monitoring, "Shows `time_ms` and `age_seconds` of the last round that a follower has stored", follower)
+        .put(Access::Backup, "Notes that a follower has stored the round of `?time_ms=`", note_round)
+        .delete(Administrator, "Forgets the follower, which ends its alert", forget_follower);
     Routes::new("Backup")
         .at("/quorate/restore/{vhost}/{name}")
         .post(Administrator, "Adds messages from a backup to a queue; used by `quorate backup restore-queue`", restore)
         .with_bodies_of(RESTORE_BYTES_MAX)
         .at("/quorate/backup")
-        .post(Administrator, "Streams a backup of the cluster, at `?rate=` bytes per second; `skip_unavailable=true` leaves out groups without a majority. Only `quorate backup verify` shows that it is complete", create)
+        .post(Access::Backup, "Streams a backup of the cluster, at `?rate=` bytes per second; `skip_unavailable=true` leaves out groups without a majority. Only `quorate backup verify` shows that it is complete", create)
+        .merge(rounds)
 }
 
 async fn create(
@@ -71,15 +96,52 @@ async fn create(
     ConnectInfo(peer): ConnectInfo<Peer>,
     Query(options): Query<Options>,
 ) -> Outcome {
-    let rate = options.rate.unwrap_or(RATE_DEFAULT);
+    let take = if options.skip_unavailable { Replication::backup_of_available } else { Replication::backup };
+    send(&app, peer, options.rate, take).await
+}
+
+async fn round(
+    State(app): State<App>,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    Query(options): Query<Options>,
+    request: Request,
+) -> Outcome {
+    let base = Base::decode(receive(request).await?);
+    let base = base.ok_or_else(|| Failure::bad_request("the body must be that of `quorate ctl backup follow`"))?;
+    send(&app, peer, options.rate, |replication| replication.backup_round(base)).await
+}
+
+async fn follower(State(app): State<App>) -> Outcome {
+    let age = |time_ms| json!({"time_ms": time_ms, "age_seconds": clock::now().0.saturating_sub(time_ms) / 1000});
+    found_or_not(last_backup::round_ms(&app).map(age))
+}
+
+async fn note_round(State(app): State<App>, Query(Stored { time_ms }): Query<Stored>) -> Outcome {
+    // A time in the future would silence the alert.
+    last_backup::record_round(&app, time_ms.min(clock::now().0)).await?;
+    no_content()
+}
+
+async fn forget_follower(State(app): State<App>) -> Outcome {
+    last_backup::forget_rounds(&app.broker).await?;
+    no_content()
+}
+
+async fn send(
+    app: &App,
+    peer: Peer,
+    rate: Option<u64>,
+    take: impl FnOnce(&Replication) -> BoxFuture<Result<Backup, BackupError>>,
+) -> Outcome {
+    let rate = rate.unwrap_or(RATE_DEFAULT);
     if (1..RATE_MIN).contains(&rate) {
         return Err(Failure::bad_request("the rate must be at least 1MB per second, or 0 for no limit"));
     }
     peer.extend();
     let replication = app.replication.as_ref().ok_or_else(Failure::not_found)?;
+    links::store::prepare_backup(&app.broker, &app.cluster_id).await?;
     let backup =
-        if options.skip_unavailable { replication.backup_of_available().await } else { replication.backup().await };
-    let backup = backup.map_err(|error| Failure::unavailable(format!("cannot take a backup now: {error}")))?;
+        take(replication).await.map_err(|error| Failure::unavailable(format!("cannot take a backup now: {error}")))?;
     let manifest = stream::iter([backup.manifest().encode()]);
     let download = Some(Download { backup, broker: Arc::clone(&app.broker), peer, rate, next_at: Instant::now() });
     let frames = stream::unfold(download, |download| async { download?.next().await });
@@ -101,6 +163,8 @@ impl Download {
                 self.next_at = begin + Duration::from_micros(micros.unwrap_or(0));
                 Some((frames, Some(self)))
             }
+            // A record of each round would change the metadata, which the next would have to bring.
+            Ok(None) if self.backup.manifest().origin.is_some() => None,
             Ok(None) => {
                 tracing::info!(client = %self.peer.address, "sent a backup");
                 let manifest = self.backup.manifest();

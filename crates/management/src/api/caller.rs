@@ -21,7 +21,7 @@ use telemetry::audit::{self, Who};
 use types::ShortStr;
 
 use super::{audit::note_sender, foreign::is_foreign};
-use crate::{app::App, listener::Peer, outcome::Failure};
+use crate::{app::App, listener::Peer, outcome::Failure, route_table::Access};
 
 /// The reason that `/health/ready` gives, too.
 const NOT_SET_UP: &str = "the cluster is not set up yet";
@@ -101,6 +101,14 @@ impl Caller {
     /// 401 otherwise.
     pub(crate) fn administrates(&self) -> Result<(), Failure> {
         self.allowed(&["administrator"], "Not administrator user")
+    }
+
+    /// Checks that the caller may take backups. The tag has a prefix, so that no tag of an imported user grants this.
+    ///
+    /// # Errors
+    /// 401 otherwise.
+    pub(crate) fn backs_up(&self) -> Result<(), Failure> {
+        self.allowed(&["administrator", "quorate-backup"], "Not administrator user")
     }
 
     /// Checks that the caller may set policies.
@@ -190,8 +198,8 @@ impl Caller {
     /// Authenticates the sender of a request by its headers.
     ///
     /// # Errors
-    /// 401 unless the sender may use the API; 503 while the node knows no users.
-    pub(super) async fn authenticate(parts: &Parts, app: &App) -> Result<Self, Failure> {
+    /// 401 unless the sender may use the API, or routes with this access; 503 while the node knows no users.
+    pub(super) async fn authenticate(parts: &Parts, app: &App, access: Access) -> Result<Self, Failure> {
         if is_foreign(&parts.method, &parts.headers) {
             return Err(Failure::not_authorized("cross-site requests are not allowed"));
         }
@@ -237,7 +245,8 @@ impl Caller {
         note_sender(parts, Who::http(user.name.as_bytes(), peer));
         let tags = user.tags.iter().map(ShortStr::to_string).collect();
         let mut caller = Caller { user: Some(user.name), tags, identity: user.identity, vhosts: BTreeSet::new() };
-        if !caller.has(&["administrator", "monitoring", "policymaker", "management"]) {
+        let backs_up = access == Access::Backup && caller.backs_up().is_ok();
+        if !backs_up && !caller.has(&["administrator", "monitoring", "policymaker", "management"]) {
             return Err(Failure::not_authorized("Not management user"));
         }
         caller.find_vhosts(app, peer.ip()).await;

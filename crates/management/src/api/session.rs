@@ -52,7 +52,7 @@ async fn log_in(State(app): State<App>, request: Request) -> Outcome {
     // As if the request had come with them.
     let header = HeaderValue::from_str(&format!("Basic {pair}")).map_err(|_| Failure::login_refused())?;
     parts.headers.insert(header::AUTHORIZATION, header);
-    let caller = Caller::authenticate(&parts, &app).await?;
+    let caller = Caller::authenticate(&parts, &app, User).await?;
     let name = caller.user.as_ref().map_or(username, ToString::to_string);
     found(&json!({
         "token": {"type": "basic", "value": pair},

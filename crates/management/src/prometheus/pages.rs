@@ -49,7 +49,7 @@ pub(crate) async fn recorded(prometheus: PrometheusHandle, threads: Threads) -> 
 pub(crate) async fn metrics(State(app): State<App>) -> Response {
     made(&Arc::clone(&app.budgets).scrapes, move || {
         app.view.refresh_metrics();
-        crate::last_backup::refresh_metric(&app.broker);
+        crate::last_backup::refresh_metrics(&app);
         let recorded = app.prometheus.render();
         let mut text = Text::default();
         text.push(&recorded);

@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use management::Access::{
-    self, Administrator, Everybody, Monitoring, Permitted, Policymaker, User, Vhost, VhostOrMonitoring,
+    self, Administrator, Backup, Everybody, Monitoring, Permitted, Policymaker, User, Vhost, VhostOrMonitoring,
 };
 use metadata::{Command, DeclareExchange, Permissions, PutUser, PutVhost, SetPermissions};
 use types::ShortStr;
@@ -20,8 +20,9 @@ use self::fake::{Fake, password};
 use crate::{Server, send, start_broker};
 
 /// Users by name with their tags. Each exists three times: without permissions, with all in `/`, and with all in `other`.
-const USERS: [(&str, &[&str]); 5] = [
+const USERS: [(&str, &[&str]); 6] = [
     ("none", &[]),
+    ("backup", &["quorate-backup"]),
     ("management", &["management"]),
     ("policymaker", &["policymaker"]),
     ("monitoring", &["monitoring"]),
@@ -250,6 +251,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "GET /api/federation-links/{vhost}/state/down",
             "GET /api/shovels/vhost/{vhost}/{name}",
             "GET /api/quorate/events",
+            "GET /api/quorate/backup/follower",
             "GET /api/feature-flags",
             "GET /api/upgrade",
             "GET /api/deprecated-features",
@@ -260,6 +262,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "DELETE /api/auth/attempts/{node}/source",
         ],
     ),
+    (Backup, &["POST /api/quorate/backup", "POST /api/quorate/backup/round", "PUT /api/quorate/backup/follower"]),
     (
         Administrator,
         &[
@@ -267,7 +270,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "POST /api/quorate/keys",
             "DELETE /api/quorate/keys/{name}",
             "GET /api/quorate/audit",
-            "POST /api/quorate/backup",
+            "DELETE /api/quorate/backup/follower",
             "POST /api/quorate/restore/{vhost}/{name}",
             "DELETE /api/connections/username/{user}",
             "PUT /api/resource-limits",
@@ -404,13 +407,13 @@ fn example(route: &str) -> String {
 fn is_let_in(access: Access, tag: &str, place: &str) -> bool {
     let is_here = place == "/";
     match (access, tag) {
-        (Everybody, _) => true,
-        (_, "none") => false,
+        (Everybody, _) | (Backup, "backup") => true,
+        (_, "none" | "backup") => false,
         (User, _) | (_, "administrator") => true,
         (VhostOrMonitoring | Monitoring, "monitoring") => true,
         (Vhost | VhostOrMonitoring | Permitted, _) => is_here,
         (Policymaker, "policymaker") => is_here,
-        (Policymaker | Monitoring | Administrator, _) => false,
+        (Policymaker | Monitoring | Backup | Administrator, _) => false,
     }
 }
 
