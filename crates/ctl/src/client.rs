@@ -187,10 +187,10 @@ impl Client {
         self.document(path, request.header("expect", "100-continue").send(body)).map(drop)
     }
 
-    /// Sends an empty POST, and returns the answer's body, which may take `timeout` to read.
-    pub(crate) fn download(&self, path: &str, timeout: Duration) -> Result<impl io::Read + use<>> {
+    /// Sends a POST, and returns the answer's body, which may take `timeout` to read.
+    pub(crate) fn download(&self, path: &str, body: &[u8], timeout: Duration) -> Result<impl io::Read + use<>> {
         let request = self.agent.post(self.url(path)).header("authorization", self.authorization()?);
-        match request.config().timeout_global(Some(timeout)).build().send(&[]) {
+        match request.config().timeout_global(Some(timeout)).build().send(body) {
             Ok(answer) if answer.status().is_success() => Ok(answer.into_body().into_reader()),
             failure => self.document(path, failure).and_then(|_| Err(Error::NotFound(path.to_owned()))),
         }

@@ -26,7 +26,7 @@ use self::source::Keys;
 pub(crate) enum Command {
     /// Reads a whole backup, checks it, and says what it contains
     Verify {
-        /// The backup, or - for standard input
+        /// The backup, a directory of rounds, or - for standard input
         file: PathBuf,
         /// Also list each durable queue and stream: virtual host, name, type and messages
         #[arg(long)]

@@ -96,7 +96,7 @@ pub(crate) enum Users {
     },
     /// Changes the password of a user
     Password { name: String, password: String },
-    /// Sets the tags of a user: administrator, monitoring, policymaker, management, impersonator
+    /// Sets the tags of a user: administrator, monitoring, policymaker, management, impersonator, quorate-backup
     Tags { name: String, tags: Vec<String> },
     /// Deletes a user
     Delete { name: String },

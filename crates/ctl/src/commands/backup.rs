@@ -1,6 +1,7 @@
 //! `quorate ctl backup`: downloads an archive, and checks and packs it on the way (ADR 0060, 0069).
 
 mod destination;
+mod follow;
 
 use std::{
     io::{self, BufReader, Read},
@@ -12,11 +13,12 @@ use std::{
 use anyhow::{Context, Result, anyhow, ensure};
 use archive::{
     Item, Reader,
-    packing::{Layers, Packer},
+    packing::{Layers, Packer, Recipient},
 };
 use clap::Subcommand;
 
 use self::destination::Destination;
+pub(super) use self::follow::stored_round;
 use crate::{
     bytes,
     client::{Client, Error},
@@ -46,6 +48,15 @@ pub(crate) enum Backup {
         #[command(flatten)]
         packing: Packing,
     },
+    /// Keeps a directory up to date with rounds of backups, each of which fetches only what is new
+    Follow(follow::Follow),
+    /// Lists the rounds in such a directory, with their ages
+    Rounds {
+        /// The directory
+        directory: PathBuf,
+    },
+    /// Tells the cluster that it has no follower any more, which ends the alert
+    ForgetFollower,
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -65,24 +76,32 @@ pub(crate) struct Packing {
 struct Copying<'a, 'b, R>(R, &'a mut Packer<'b>);
 
 /// Prints nothing to standard output, where the archive may be.
-pub(super) fn act(
-    client: &Client,
-    Backup::Create { path, rate, keep, timeout, skip_unavailable, packing }: &Backup,
-) -> Result<String> {
+pub(super) fn act(client: &Client, command: &Backup) -> Result<String> {
+    let (path, rate, keep, timeout, skip_unavailable, packing) = match command {
+        Backup::Create { path, rate, keep, timeout, skip_unavailable, packing } => {
+            (path, rate, keep, timeout, skip_unavailable, packing)
+        }
+        Backup::Follow(follow) => return follow.run(client).map(|()| String::new()),
+        Backup::Rounds { directory } => return follow::list(directory),
+        Backup::ForgetFollower => return Ok(client.delete(follow::FOLLOWER, None).map(|()| String::new())?),
+    };
     ensure!(keep.is_none() || path.is_dir(), "--keep needs a directory, and {} is none", path.display());
     let cannot_write = || format!("cannot write the backup to {}", path.display());
-    let layers = packing.layers()?;
+    let layers = Layers::new(packing.compress, &packing.recipients()?)?;
     let is_encrypted = layers.suffix().ends_with(".age");
     if !is_encrypted && path.extension().is_some_and(|ending| ending == "age") {
         terminal::complain("Warning: the backup is NOT encrypted; add --recipient or --recipients-file.");
     }
     let mut destination = Destination::open(path, layers.suffix()).with_context(cannot_write)?;
     let skip = if *skip_unavailable { "&skip_unavailable=true" } else { "" };
-    let download =
-        match client.download(&format!("quorate/backup?rate={rate}{skip}"), Duration::from_secs((*timeout).into())) {
-            Err(Error::NotFound(_)) => return Err(anyhow!("the node's version has no online backups: upgrade it")),
-            download => download?,
-        };
+    let download = match client.download(
+        &format!("quorate/backup?rate={rate}{skip}"),
+        &[],
+        Duration::from_secs((*timeout).into()),
+    ) {
+        Err(Error::NotFound(_)) => return Err(anyhow!("the node's version has no online backups: upgrade it")),
+        download => download?,
+    };
     let (mut progress, mut blobs) = (Progress::start(), 0);
     let mut packer = layers.write_to(&mut destination).with_context(cannot_write)?;
     let mut reader = Reader::open(BufReader::with_capacity(128 * 1024, Copying(download, &mut packer)))?;
@@ -117,13 +136,13 @@ pub(super) fn act(
 }
 
 impl Packing {
-    fn layers(&self) -> Result<Layers> {
+    fn recipients(&self) -> Result<Vec<Recipient>> {
         let mut recipients = key_files::read(&self.recipients_file)?;
         // Parsed here, because clap would print a secret key that was given by mistake.
         for (number, key) in (1..).zip(&self.recipient) {
             recipients.push(key.trim().parse().with_context(|| format!("cannot use --recipient number {number}"))?);
         }
-        Ok(Layers::new(self.compress, &recipients)?)
+        Ok(recipients)
     }
 }
 

@@ -19,7 +19,11 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
         Err(Error::Refused(_) | Error::NotFound(_)) => None,
         Err(other) => return Err(other.into()),
     };
+    let round = super::backup::stored_round(client)?;
     if format != Format::Table {
+        if let (Some(fields), Some(round)) = (overview.as_object_mut(), round) {
+            fields.insert("stored_round".to_owned(), round);
+        }
         if let (Some(fields), Some(upgrade)) = (overview.as_object_mut(), upgrade) {
             fields.insert("upgrade".to_owned(), upgrade);
         }
@@ -33,7 +37,9 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
         Err(Error::Refused(_)) => Node::default(),
         Err(other) => return Err(other.into()),
     };
-    Ok(summary(&overview, &node, upgrade.as_ref()))
+    let age = round.and_then(|round| round["age_seconds"].as_u64());
+    let round = age.map(|seconds| format!("{:<16}{} old\n", "Stored round", duration(seconds)));
+    Ok(summary(&overview, &node, upgrade.as_ref()) + &round.unwrap_or_default())
 }
 
 fn summary(overview: &Overview, node: &Node, upgrade: Option<&Upgrade>) -> String {

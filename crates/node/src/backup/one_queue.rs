@@ -1,11 +1,19 @@
 //! `quorate backup restore-queue`: checks the whole archive, then sends one queue's messages to a running cluster.
 
-use std::{io::Read, path::PathBuf, time::Duration};
+use std::{
+    hash::{DefaultHasher, Hasher},
+    io::Read,
+    path::PathBuf,
+    time::Duration,
+};
 
 use anyhow::{Context, Result, bail, ensure};
 use archive::{Item, Manifest, Reader};
-use bytes::BufMut;
-use ctl::{Client, part, progress::Progress};
+use bytes::{BufMut, Bytes};
+use ctl::{
+    Client, part,
+    progress::{Progress, parse_utc},
+};
 use management::{RESTORE_BYTES_MAX, RESTORE_MESSAGES_MAX};
 use replication::{
     clock,
@@ -22,7 +30,7 @@ const BATCH_BYTES: usize = 2 * 1024 * 1024;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The backup, or - for standard input. A pipe is copied to an encrypted temporary file, since it is read twice
+    /// The backup, a directory of rounds, or - for standard input. A pipe is copied to an encrypted temporary file, since it is read twice
     file: PathBuf,
     /// The queue's name in the backup
     queue: String,
@@ -38,6 +46,12 @@ pub(crate) struct Args {
     /// Also add the messages that an earlier run has restored into this queue, as after a purge; once for each number
     #[arg(long, value_name = "NUMBER", num_args = 0..=1, require_equals = true, default_missing_value = "1")]
     again: Option<u16>,
+    /// Leave out the messages that this earlier backup or directory of the same cluster has, such as the one that was promoted
+    #[arg(long, value_name = "BACKUP")]
+    since: Option<PathBuf>,
+    /// The time of the round in --since, if it is not the last
+    #[arg(long, value_name = "TIME", requires = "since", value_parser = parse_utc)]
+    since_at: Option<u64>,
     #[command(flatten)]
     keys: Keys,
     #[command(flatten)]
@@ -48,6 +62,15 @@ pub(crate) struct Args {
 struct Blobs<'a> {
     reader: Reader<Box<dyn Read + 'a>>,
     last: Option<(u64, Blob)>,
+}
+
+/// The messages that an earlier backup has in a queue.
+#[derive(Default)]
+struct Earlier {
+    /// That of the backup; zero if there is none.
+    id: u64,
+    /// Ascending, each with the hash of its record: after a forced recovery a place may have another message.
+    messages: Vec<(MessageRef, u64)>,
 }
 
 impl Args {
@@ -61,17 +84,7 @@ impl Args {
             exists(&client, &format!("vhosts/{}", part(vhost)))?,
             "the cluster has no virtual host '{vhost}': add it first"
         );
-        let mut messages = None;
-        contents.read_shards(clock::now(), &mut |group, part| {
-            if let Part::State(queues) = part
-                && group == queue.group
-            {
-                messages =
-                    Some((queues.messages_of(queue.id), queues.stats(queue.id).map_or(0, |stats| stats.delayed)));
-            }
-            Ok(())
-        })?;
-        let (messages, delayed) = messages.context("the backup lacks the queue's group")?;
+        let (messages, delayed) = messages_of(&mut contents, &queue)?;
         ensure!(
             delayed == 0 || self.ignore_delays,
             "the queue's delayed messages ({delayed}) would be delivered at once: add --ignore-delays, or use `quorate restore`"
@@ -81,6 +94,7 @@ impl Args {
         let (mut definition, mut bindings) = management::queue_definitions(&contents.metadata, &queue);
         let manifest = contents.manifest().clone();
         drop(contents);
+        let earlier = self.earlier(&queue)?;
         let mut blobs = Blobs::open(&mut source, &manifest, queue.group)?;
         let is_new = !exists(&client, &format!("queues/{path}"))?;
         if is_new {
@@ -93,14 +107,31 @@ impl Args {
         }
         bindings.retain(|_| self.into.is_none());
         let run = u64::from(self.again.unwrap_or(0));
-        let path = format!("quorate/restore/{path}?source={}", manifest.id ^ queue.id.0 ^ run.reverse_bits());
-        let sent = send(&client, &path, &mut blobs, messages);
+        let origin = manifest.id ^ earlier.id.rotate_left(1) ^ queue.id.0 ^ run.reverse_bits();
+        let path = format!("quorate/restore/{path}?source={origin}");
+        let sent = send(&client, &path, &mut blobs, messages, &earlier);
         // Late, so that new messages come behind the old ones. But also after a failure: the next run finds the queue.
         let bound = is_new.then(|| client.post_for("definitions", &json!({"bindings": bindings}))).transpose();
         let count = sent.context("not all messages are restored; fix the cause and repeat the command")?;
         println!("Messages sent to '{name}': {count}. It skips those of an earlier run, and its length limit applies.");
         println!("If they were purged or consumed since such a run, --again={} adds them once more.", run + 1);
         bound.map(drop).context("cannot restore all bindings")
+    }
+
+    fn earlier(&self, queue: &metadata::Queue) -> Result<Earlier> {
+        let Some(path) = &self.since else { return Ok(Earlier::default()) };
+        let mut source = Rereadable::open_at(path, &self.keys, self.since_at)?;
+        let mut contents = Contents::open(source.read(true)?)?;
+        let manifest = contents.manifest().clone();
+        let mut earlier = Earlier { id: manifest.id, messages: Vec::new() };
+        let Some(queue) = contents.metadata.queue_by_id(queue.id).cloned() else { return Ok(earlier) };
+        let (messages, _) = messages_of(&mut contents, &queue)?;
+        drop(contents);
+        let mut blobs = Blobs::open(&mut source, &manifest, queue.group)?;
+        for message in messages {
+            earlier.messages.push((message, hash(&blobs.record(message)?)));
+        }
+        Ok(earlier)
     }
 
     fn find_queue(&self, contents: &Contents<impl Read>) -> Result<metadata::Queue> {
@@ -121,6 +152,29 @@ impl Args {
     }
 }
 
+/// Reads the rest of an archive. Returns the messages of a queue, and how many of them are delayed.
+fn messages_of(
+    contents: &mut Contents<Box<dyn Read + '_>>,
+    queue: &metadata::Queue,
+) -> Result<(impl Iterator<Item = MessageRef> + Clone + use<>, u64)> {
+    let mut messages = None;
+    contents.read_shards(clock::now(), &mut |group, part| {
+        if let Part::State(queues) = part
+            && group == queue.group
+        {
+            messages = Some((queues.messages_of(queue.id), queues.stats(queue.id).map_or(0, |stats| stats.delayed)));
+        }
+        Ok(())
+    })?;
+    messages.context("the backup lacks the queue's group")
+}
+
+fn hash(record: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(record);
+    hasher.finish()
+}
+
 fn exists(client: &Client, path: &str) -> Result<bool, ctl::Error> {
     match client.get(&format!("{path}?columns=name")) {
         Err(ctl::Error::NotFound(_)) => Ok(false),
@@ -134,11 +188,16 @@ fn send(
     path: &str,
     blobs: &mut Blobs<'_>,
     messages: impl Iterator<Item = MessageRef> + Clone,
+    earlier: &Earlier,
 ) -> Result<u64> {
     let (total, mut progress) = (u64::try_from(messages.clone().count())?, Progress::start());
-    let (mut body, mut first, mut bytes) = (Vec::new(), 0, 0);
-    for (position, message) in (0_u64..).zip(messages) {
-        let record = blobs.read(message.index)?.kept_record(message.slot).context("the backup lacks a message")?;
+    let (mut body, mut first, mut position, mut bytes) = (Vec::new(), 0, 0_u64, 0);
+    for (done, message) in (0..).zip(messages) {
+        let record = blobs.record(message)?;
+        let place = earlier.messages.binary_search_by_key(&message, |(message, _)| *message);
+        if place.is_ok_and(|place| earlier.messages[place].1 == hash(&record)) {
+            continue;
+        }
         ensure!(
             record.len() + 4 <= RESTORE_BYTES_MAX,
             "a message of {} bytes is too large: use `quorate restore`",
@@ -150,13 +209,14 @@ fn send(
             client.post_bytes(&format!("{path}&position={first}"), &body)?;
             (first, bytes) = (position, bytes + u64::try_from(body.len())?);
             body.clear();
-            progress.update(bytes, position, total);
+            progress.update(bytes, done, total);
         }
         body.put_u32_le(record.len().try_into()?);
         body.put_slice(&record);
+        position += 1;
     }
     client.post_bytes(&format!("{path}&position={first}"), &body)?;
-    Ok(total)
+    Ok(position)
 }
 
 impl<'a> Blobs<'a> {
@@ -170,7 +230,11 @@ impl<'a> Blobs<'a> {
         Ok(Blobs { reader, last: None })
     }
 
-    /// Returns a blob. Indexes must be asked for in ascending order.
+    /// Returns a message's record. Messages must be asked for in ascending order.
+    fn record(&mut self, message: MessageRef) -> Result<Bytes> {
+        self.read(message.index)?.kept_record(message.slot).context("the backup lacks a message")
+    }
+
     fn read(&mut self, index: u64) -> Result<&Blob> {
         let blob = match self.last.take() {
             Some((last, blob)) if last == index => blob,
@@ -183,7 +247,7 @@ impl<'a> Blobs<'a> {
         loop {
             match self.reader.next_item()? {
                 Some(Item::Blob(index, bytes)) if index == wanted => return Ok(Blob::from_bytes(bytes)?),
-                Some(Item::Blob(..) | Item::Segment(..)) => {}
+                Some(Item::Blob(..) | Item::Segment(..) | Item::Live(_)) => {}
                 Some(Item::End) | None => bail!("the backup lacks a message"),
             }
         }

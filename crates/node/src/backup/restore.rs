@@ -20,7 +20,7 @@ const PARTIAL: &str = "restore.partial";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Restore {
-    /// The backup, or - for standard input
+    /// The backup, a directory of rounds, or - for standard input
     #[arg(id = "backup", value_name = "FILE")]
     file: PathBuf,
     /// For init containers: succeed without doing anything, unless this is the named node, it has no data, and its
@@ -66,6 +66,7 @@ impl Restore {
         let (mut source, dir) = (source::open(&self.file, &self.keys)?, &config.node.data_dir);
         let mut contents = Contents::<&mut dyn Read>::open(&mut source)?;
         let links = links::store::stop_all(&mut contents.metadata);
+        management::forget_follower(&mut contents.metadata);
         crate::data_dir::act_as_owner(dir)?;
         let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));
         let folder = folder.with_context(|| format!("cannot create the data directory {}", dir.display()))?;

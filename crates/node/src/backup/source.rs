@@ -1,4 +1,5 @@
-//! Opens the archive in a file or a pipe, which may be encrypted and compressed (ADR 0069).
+//! Opens the archive in a file, a pipe or a directory of rounds, which may be encrypted and compressed (ADR 0069, 0080).
+#![expect(clippy::print_stderr, reason = "a command line tool")]
 
 use std::{
     env,
@@ -9,14 +10,23 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use archive::packing::{Identity, Spool, unpack};
-use ctl::{key_files, progress::Progress};
+use archive::{
+    packing::{Identity, Spool, unpack},
+    rounds::{Directory, Whole},
+};
+use ctl::{
+    key_files,
+    progress::{Progress, parse_utc, utc},
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Keys {
     /// File with a secret key of age that opens the backup, which must then be encrypted; may be repeated
     #[arg(long, value_name = "FILE")]
     identity: Vec<PathBuf>,
+    /// In a directory of rounds, take the last one at or before this time, such as 2030-01-31T23:59:59Z
+    #[arg(long, value_name = "TIME", value_parser = parse_utc)]
+    at: Option<u64>,
 }
 
 /// A backup that can be read more than once.
@@ -28,6 +38,7 @@ pub(super) struct Rereadable {
 enum Stored {
     File(File),
     Pipe(Spool),
+    Round(Whole),
 }
 
 /// A file that reports how far it is read.
@@ -42,11 +53,27 @@ struct Reporting {
 /// Returns the archive, to be read once.
 pub(super) fn open(path: &Path, keys: &Keys) -> Result<Box<dyn Read>> {
     let identities = key_files::read(&keys.identity)?;
-    Ok(unpack(Box::new(Reporting::new(open_file(path)?)?), &identities)?)
+    if is_directory(path) {
+        return Ok(choose(path, identities, keys.at)?.read());
+    }
+    Ok(unpack(Box::new(Reporting::new(open_file(path, keys.at)?)?), &identities)?)
 }
 
-fn open_file(path: &Path) -> Result<File> {
-    ensure!(!path.is_dir(), "{} is a directory: name the backup in it", path.display());
+fn is_directory(path: &Path) -> bool {
+    path != Path::new("-") && path.is_dir()
+}
+
+fn choose(path: &Path, identities: Vec<Identity>, at_ms: Option<u64>) -> Result<Whole> {
+    let report =
+        &mut |number, damage| eprintln!("Warning: round {number} is not whole, so an older one is used: {damage}.");
+    let round = Whole::choose(Box::new(Directory(path.to_owned())), identities, at_ms, report);
+    let round = round.with_context(|| format!("cannot use {}", path.display()))?;
+    eprintln!("Using round {} of {} in {}.", round.number(), utc(round.manifest().time_ms), path.display());
+    Ok(round)
+}
+
+fn open_file(path: &Path, at_ms: Option<u64>) -> Result<File> {
+    ensure!(at_ms.is_none(), "a time needs a directory of rounds, and {} is none", path.display());
     let file = if path == Path::new("-") {
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
@@ -56,10 +83,18 @@ fn open_file(path: &Path) -> Result<File> {
 }
 
 impl Rereadable {
-    /// Opens a file, or reads a pipe to its end.
+    /// Opens a file or a round, or reads a pipe to its end.
     pub(super) fn open(path: &Path, keys: &Keys) -> Result<Self> {
+        Self::open_at(path, keys, keys.at)
+    }
+
+    /// Does the same for another time than that in `keys`.
+    pub(super) fn open_at(path: &Path, keys: &Keys, at_ms: Option<u64>) -> Result<Self> {
         let identities = key_files::read(&keys.identity)?;
-        let file = open_file(path)?;
+        if is_directory(path) {
+            return Ok(Rereadable { stored: Stored::Round(choose(path, identities, at_ms)?), identities: Vec::new() });
+        }
+        let file = open_file(path, at_ms)?;
         if file.metadata()?.is_file() {
             return Ok(Rereadable { stored: Stored::File(file), identities });
         }
@@ -72,6 +107,7 @@ impl Rereadable {
     /// Returns the archive from its start.
     pub(super) fn read(&mut self, shows_progress: bool) -> io::Result<Box<dyn Read + '_>> {
         let file: Box<dyn Read> = match &mut self.stored {
+            Stored::Round(round) => return Ok(round.read()),
             Stored::Pipe(spool) => spool.read()?,
             Stored::File(file) => {
                 file.rewind()?;
