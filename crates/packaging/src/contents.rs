@@ -10,6 +10,8 @@ use crate::{
 };
 
 const UNIT: &str = include_str!("../assets/quorate.service");
+/// It lacks the restrictions, which are those of the node.
+const FOLLOWER_UNIT_START: &str = include_str!("../assets/quorate-follower.service");
 
 /// The folder in which a kind of package has the completions for zsh.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +28,7 @@ pub(crate) fn contents(origin: &Origin, zsh: ZshFolder) -> Result<Vec<Entry>> {
         Entry::file("etc/quorate/quorate.toml", include_bytes!("../assets/quorate.toml")),
         Entry::file("usr/bin/quorate", bytes).mode(0o755),
         Entry::file("usr/lib/systemd/system/quorate.service", UNIT),
+        Entry::file("usr/lib/systemd/system/quorate-follower.service", follower_unit()),
         Entry::file("usr/share/bash-completion/completions/quorate", completions(binary, "bash")?),
         Entry::file("usr/share/fish/vendor_completions.d/quorate.fish", completions(binary, "fish")?),
         Entry::file(&format!("{}/_quorate", zsh.0), completions(binary, "zsh")?),
@@ -37,6 +40,10 @@ pub(crate) fn contents(origin: &Origin, zsh: ZshFolder) -> Result<Vec<Entry>> {
     entries.extend(manual(origin)?);
     entries.sort_by(|a, b| a.path.cmp(&b.path));
     Ok(entries)
+}
+
+fn follower_unit() -> String {
+    FOLLOWER_UNIT_START.to_owned() + &UNIT[UNIT.find("UMask=").expect("the restrictions begin with it")..]
 }
 
 fn completions(binary: &Path, shell: &str) -> Result<Vec<u8>> {
@@ -74,5 +81,12 @@ mod tests {
         let (_, service) = UNIT.split_once("[Service]").unwrap();
         let files: Vec<_> = service.lines().filter_map(|line| line.strip_prefix("EnvironmentFile=")).collect();
         assert_eq!(files, ["-/etc/quorate/quorate.env"]);
+    }
+
+    #[test]
+    fn the_follower_has_the_restrictions_of_the_node_and_none_of_its_commands() {
+        let unit = follower_unit();
+        assert!(unit.contains("\nProtectSystem=strict\n") && unit.contains("\n[Install]\n"));
+        assert_eq!(unit.lines().filter(|line| line.starts_with("Exec")).count(), 1);
     }
 }

@@ -30,11 +30,11 @@ const AFTER: &str = "\
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 ";
 const BEFORE_REMOVAL: &str = "\
-if [ $1 -eq 0 ] && [ -d /run/systemd/system ]; then systemctl --no-reload disable --now quorate.service || :; fi
+if [ $1 -eq 0 ] && [ -d /run/systemd/system ]; then systemctl --no-reload disable --now quorate.service quorate-follower.service || :; fi
 ";
 /// An upgrade restarts the node if it runs.
 const AFTER_REMOVAL: &str = "\
-if [ $1 -ge 1 ] && [ -d /run/systemd/system ]; then systemctl try-restart quorate.service || :; fi
+if [ $1 -ge 1 ] && [ -d /run/systemd/system ]; then systemctl try-restart quorate.service quorate-follower.service || :; fi
 ";
 
 /// Writes the package; returns its path.
