@@ -1,6 +1,8 @@
 """Which pages and blocks run, and the steps that their prose asks the reader to take between blocks."""
 
+import os
 import re
+import time
 from collections.abc import Callable
 
 from blocks import Block
@@ -94,6 +96,11 @@ PAGES: dict[str, dict[str, Step]] = {
     "how-to/delay-and-retry.md": {},
     "how-to/deploy.md": {},
     "how-to/go-to-production.md": {},
+    "how-to/keep-a-standby.md": {
+        "users add follower": shell(ADD_GREETINGS),
+        "$BEFORE": lambda _: os.environ.update(BEFORE=time.strftime("%FT%TZ", time.gmtime())),
+        "old-site.backup": shell("quorate ctl backup create old-site.backup"),
+    },
     "how-to/link-clusters.md": {},
     "how-to/migrate-from-rabbitmq.md": {
         "config convert": shell("echo 'listeners.tcp.default = 5672' > rabbitmq.conf"),
