@@ -14,6 +14,7 @@ GOLDEN_FILES = [
     "crates/*/golden/*.bin",
     "crates/*/tests/golden/*.bin",
     "cluster-tests/links/*.backup",
+    "cluster-tests/links/*.rounds/*",
     "cluster-tests/links/packed/*.age",
 ]
 

@@ -35,7 +35,7 @@ def moved(site, cluster):
     return site
 
 
-def fill(site, path, *options):
+def fill(site, path, *options, verb="create"):
     site.queue("held", "x", queue_type="quorum", delivery_limit=0)
     site.send("key", range(10), "x", headers={"a": 1})
     site.queue("events", queue_type="stream")
@@ -53,7 +53,7 @@ def fill(site, path, *options):
             site.send(queue, [1])
         channel.basic_consume("auto", print)
         channel.basic_get("held")
-        output(site.broker.ctl("backup", "create", path, *options))
+        output(site.broker.ctl("backup", verb, path, *options))
 
 
 def check(site):
