@@ -8,6 +8,7 @@ mod consumer;
 mod declarer;
 pub(crate) mod disaster;
 mod fanout;
+pub(crate) mod follower;
 mod links;
 mod message_groups;
 mod mover;
@@ -58,6 +59,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
     };
     if plan.has_moves {
         tokio::task::spawn_local(mover::run(agent()));
+    }
+    if plan.has_follower() {
+        tokio::task::spawn_local(follower::run(agent()));
     }
     if let Some(plan) = &plan.disaster {
         return disaster::start(plan, at, agent);

@@ -118,6 +118,7 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         counts: (sent, confirmed, heard),
         streams,
         backups,
+        rounds,
         moves,
         damage,
         forwarded,
@@ -146,6 +147,9 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     }
     if let Some(swarm) = swarm {
         println!("seed {seed}: swarm: {swarm}");
+    }
+    if rounds.promoted > 0 {
+        println!("seed {seed}: rounds: {rounds:?}");
     }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");

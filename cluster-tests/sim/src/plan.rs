@@ -197,6 +197,11 @@ impl Plan {
         plan
     }
 
+    /// Returns whether a follower takes rounds. It does in the upper half of the seeds with backups, moves, disasters and the bank.
+    pub(crate) fn has_follower(&self) -> bool {
+        (BACKUP_SEEDS.start..BANK_SEEDS.end).contains(&self.seed) && self.seed % 1_000_000 >= 500_000
+    }
+
     /// Returns the data format that the cluster adopts, if it adopts format 4 at all. Some clusters hold their upgrade.
     pub(crate) fn format(&self) -> DataFormat {
         if self.seed % 7 == 3 { DataFormat::V4 } else { DataFormat::LATEST }

@@ -59,6 +59,7 @@ pub(crate) struct Outcome {
     pub(crate) streams: Vec<(String, Progress)>,
     /// The number of backups that had jobs and were restored.
     pub(crate) backups: u64,
+    pub(crate) rounds: crate::agents::follower::Counts,
     /// The number of attempts to move a queue, and of the moves that were seen.
     pub(crate) moves: (u64, u64),
     pub(crate) damage: damage::Counts,
@@ -100,7 +101,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     let (digest, events) = world.trace.digest();
     let counts = world.oracle.lock().counts();
     let streams = world.streams.all.iter().map(|stream| (stream.name.clone(), stream.oracle.progress())).collect();
-    let backups = world.jobs.lock().backups;
+    let (backups, rounds) = (world.jobs.lock().backups, *world.standby.counts.lock());
     let damage = world.damage.lock().counts;
     Ok(Outcome {
         disaster: plan.disaster.as_ref().map(|plan| format!("{:?}: {}", plan.remedy, world.disaster.lock().summary())),
@@ -110,6 +111,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
         damage,
         forwarded: world.links.lock().counts(),
         backups,
+        rounds,
         moves: run.moves.counts(),
         violations: world.violations(),
         digest,

@@ -15,7 +15,7 @@ pub(crate) async fn count_unfinished(replication: &Replication) -> Result<usize>
     while let Some(item) = reader.next_item()? {
         match item {
             Item::Segment(key, segment) => segments.push((key, segment)),
-            Item::Blob(..) => {}
+            Item::Blob(..) | Item::Live(_) => {}
             Item::End => groups.push(std::mem::take(&mut segments)),
         }
     }

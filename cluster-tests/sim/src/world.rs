@@ -16,7 +16,7 @@ use replication::{Metadata as _, Replication};
 use types::NodeId;
 
 use crate::{
-    agents::backups::Jobs,
+    agents::{backups::Jobs, follower::Standby},
     bank::Bank,
     damage::Damage,
     disaster,
@@ -72,6 +72,7 @@ pub(crate) struct World {
     pub(crate) swarm: Mutex<swarm::ledger::Ledger>,
     pub(crate) mqtt_ports: Ports,
     pub(crate) jobs: Mutex<Jobs>,
+    pub(crate) standby: Standby,
     pub(crate) links: Mutex<Ledger>,
     pub(crate) disaster: Mutex<disaster::Ledger>,
     pub(crate) raft: Mutex<Raft>,
@@ -140,6 +141,7 @@ impl World {
             swarm: Mutex::default(),
             mqtt_ports: Ports::default(),
             jobs: Mutex::default(),
+            standby: Standby::default(),
             links: Mutex::default(),
             disaster: Mutex::default(),
             raft: Mutex::default(),

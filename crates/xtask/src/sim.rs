@@ -21,6 +21,8 @@ const TWICE: &str = "1";
 /// The first of them. Seed 40 has streams, switches their data format, and has clients of AMQP 1.0.
 const TWICE_FROM: &str = "40";
 
+/// The first seeds with a follower: beside backups, moves, disasters and the bank.
+const ROUNDS_FROM: [&str; 4] = ["1500000", "2500000", "3500000", "4500000"];
 /// The first seed whose plan has backups.
 const BACKUPS_FROM: &str = "1000000";
 /// The first seed whose plan moves queues.
@@ -129,6 +131,7 @@ pub(crate) fn special_seeds(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "1", "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", MOVES_SEED, "--seeds", "1", "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", BANK_SEED, "--seeds", "1", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["run", "--seed", ROUNDS_FROM[3]]))?;
     shell::run(sim()?.args(["run", "--seed", MQTT_SEED]))?;
     shell::run(sim()?.args(["run", "--seed", MESSAGE_GROUPS_SEED]))?;
     shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "2", "--jobs", "1"]))?;
@@ -144,6 +147,9 @@ pub(crate) fn full(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--from", BANK_FROM, "--seeds", "128"]))?;
+    for from in ROUNDS_FROM {
+        shell::run(sim()?.args(["batch", "--from", from, "--seeds", "125"]))?;
+    }
     shell::run(sim()?.args(["batch", "--from", MQTT_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["run", "--seed", PASSING_COPY_SEED]))?;
     shell::run(sim()?.args(["batch", "--from", MESSAGE_GROUPS_FROM, "--seeds", "128"]))?;
