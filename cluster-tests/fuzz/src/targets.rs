@@ -20,6 +20,7 @@ mod mqtt_packets;
 mod peer_messages;
 mod raft_records;
 mod requests;
+mod rounds;
 mod stomp_frames;
 mod stream_frames;
 mod tables;
@@ -52,6 +53,8 @@ pub use peer_messages::peer_messages;
 pub use raft_records::raft_records;
 pub(crate) use requests::{TOKEN, request};
 pub use requests::{http_requests, metrics_requests};
+pub(crate) use rounds::NAMES as ROUND_FILES;
+pub use rounds::rounds;
 pub use stomp_frames::stomp_frames;
 pub use stream_frames::stream_frames;
 pub use tables::tables;
@@ -63,7 +66,7 @@ pub use zmtp_frames::zmtp_frames;
 pub type Target = fn(&[u8]);
 
 /// All targets, by their names. Their binaries and their folders in `corpus` have the same names.
-pub const ALL: [(&str, Target); 31] = [
+pub const ALL: [(&str, Target); 32] = [
     ("frames", frames),
     ("methods", methods),
     ("tables", tables),
@@ -92,6 +95,7 @@ pub const ALL: [(&str, Target); 31] = [
     ("websocket_handshakes", websocket_handshakes),
     ("archives", archives),
     ("archive_contents", archive_contents),
+    ("rounds", rounds),
     ("link_replies", link_replies),
     ("certificates", certificates),
     ("revocation_lists", revocation_lists),

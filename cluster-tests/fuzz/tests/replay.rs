@@ -14,12 +14,13 @@ use fuzz::targets;
 const CHANGES: u64 = 2000;
 /// The same for the targets that take far longer than a decoder.
 const SLOW_CHANGES: u64 = 200;
-const SLOW: [&str; 8] = [
+const SLOW: [&str; 9] = [
     "http_requests",
     "metrics_requests",
     "websocket_handshakes",
     "archives",
     "archive_contents",
+    "rounds",
     "link_replies",
     "certificates",
     "revocation_lists",
@@ -123,7 +124,7 @@ targets! {
     frames methods tables headers connection topics definitions metadata_commands metadata_snapshots chunks checkpoints
     peer_messages raft_records logins stream_frames messages amqp10_frames amqp10_connection filters mqtt_packets
     stomp_frames zmtp_frames http_requests metrics_requests websocket_frames websocket_handshakes archives
-    archive_contents link_replies certificates revocation_lists
+    archive_contents rounds link_replies certificates revocation_lists
 }
 
 #[test]

@@ -72,7 +72,7 @@ pub(crate) fn item_piece(item: &Item) -> Vec<u8> {
     match item {
         Item::Segment(key, payload) => piece(&[&[1], &key.to_le_bytes()[..], payload].concat()),
         Item::Blob(key, payload) => piece(&[&[2], &key.to_le_bytes()[..], payload].concat()),
-        Item::End => piece(&[]),
+        Item::End | Item::Live(_) => piece(&[]),
     }
 }
 
@@ -90,6 +90,7 @@ fn write(manifest: &Manifest, items: &[Item]) -> BytesMut {
             match item {
                 Item::Segment(key, segment) => writer.segment(*key, segment, &mut file),
                 Item::Blob(index, blob) => writer.blob(*index, blob, &mut file),
+                Item::Live(indexes) => writer.live(indexes, &mut file),
                 Item::End => writer.end(&mut file),
             }
         }
