@@ -115,6 +115,7 @@
 
 mod column;
 mod dialect;
+mod doubts;
 mod error;
 mod evaluate;
 mod expression;
@@ -132,5 +133,6 @@ mod text;
 mod view;
 
 pub use column::{Column, Lookup};
+pub use doubts::selector_doubts;
 pub use error::{EntryErrorKind, ExpressionError, ExpressionErrorKind, PropertyFilterError};
 pub use filter::Filter;
