@@ -10,9 +10,10 @@ use anyhow::{Context, bail};
 use tracing::Subscriber;
 use tracing_subscriber::{
     EnvFilter, Layer,
-    filter::{FilterFn, LevelFilter, filter_fn},
-    layer::SubscriberExt,
+    filter::{FilterExt, FilterFn, LevelFilter, filter_fn},
+    layer::{Filter, SubscriberExt},
     registry::LookupSpan,
+    reload,
     util::SubscriberInitExt,
 };
 
@@ -20,7 +21,9 @@ use self::audit_file::AuditFile;
 use crate::config::{self, LogSection};
 
 /// Words of other programs for levels, and ours.
-const LEVELS: [(&str, &str); 8] = [
+const LEVELS: [(&str, &str); 10] = [
+    ("alert", "error"),
+    ("emergency", "error"),
     ("warning", "warn"),
     ("err", "error"),
     ("critical", "error"),
@@ -30,6 +33,8 @@ const LEVELS: [(&str, &str); 8] = [
     ("verbose", "debug"),
     ("none", "off"),
 ];
+/// These libraries log every frame between nodes at `debug`.
+const QUIET_LIBRARIES: &str = "h2=info,hyper=info,tonic=info,tower=info";
 /// What logs: our parts, and the libraries that may have something to say.
 const TARGETS: [&str; 62] = [
     "allocator",
@@ -110,7 +115,7 @@ pub(crate) fn start(filter: &str, json: bool) -> anyhow::Result<()> {
 
 /// Starts a node's logs as its settings say.
 pub(crate) fn start_node(log: &LogSection) -> anyhow::Result<()> {
-    let filter = parse(&log.filter)?;
+    let filter = changeable(&log.filter)?;
     let audit = match log.audit.as_os_str().is_empty() {
         true => None,
         false => {
@@ -127,6 +132,33 @@ pub(crate) fn start_node(log: &LogSection) -> anyhow::Result<()> {
     };
     tracing_subscriber::registry().with(stderr).with(audit).with(events::layer()).init();
     Ok(())
+}
+
+/// Returns the filter of the node's log, and lets administrators change it. The entries of the audit log keep the configured
+/// filter, so that nobody can turn them off through the API.
+fn changeable<S: Subscriber>(configured: &str) -> anyhow::Result<impl Filter<S> + use<S>> {
+    let (current, handle) = reload::Layer::<_, S>::new(parse(configured)?);
+    let at_start = configured.to_owned();
+    telemetry::log_filter::install(configured, move |wanted| {
+        let wanted = completed(wanted, &at_start);
+        handle.reload(parse(&wanted).map_err(|error| format!("{error:#}"))?).map_err(|error| error.to_string())?;
+        Ok(wanted)
+    });
+    let of_audit = |is_wanted: bool| {
+        // Without a hint, the levels that no filter wants would not be skipped early.
+        filter_fn(move |metadata| (metadata.target() == telemetry::audit::TARGET) == is_wanted)
+            .with_max_level_hint(LevelFilter::TRACE)
+    };
+    Ok(current.and(of_audit(false)).or(parse(configured)?.and(of_audit(true))))
+}
+
+/// Completes a mere level with the configured levels of modules, and keeps libraries from flooding the log.
+fn completed(wanted: &str, configured: &str) -> String {
+    let Some(level) = level(wanted.trim()).filter(|_| wanted != configured) else { return wanted.to_owned() };
+    let is_verbose = level.parse().is_ok_and(|level: LevelFilter| level > LevelFilter::INFO);
+    let modules = configured.split([',', ';']).filter(|part| part.contains('=') && !configured.contains(['[', '{']));
+    let parts = [level].into_iter().chain(is_verbose.then_some(QUIET_LIBRARIES)).chain(modules);
+    parts.collect::<Vec<_>>().join(",")
 }
 
 /// Writes the entries of the audit log to its file, whatever the filter of the node's log is.
@@ -257,6 +289,28 @@ mod tests {
             assert!(tracing::enabled!(target: "identity", tracing::Level::TRACE));
             assert!(!tracing::enabled!(target: "ureq_proto::util", tracing::Level::TRACE));
         });
+    }
+
+    #[test]
+    fn a_changed_level_applies_at_once_but_not_to_the_audit_log() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        let layer = tracing_subscriber::fmt::layer().with_writer(AuditFile::open(&path).unwrap());
+        let layer = layer.with_filter(changeable("info,openraft=error").unwrap());
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
+            for (step, filter) in [("first", Some("debug")), ("second", Some("none")), ("third", None)] {
+                telemetry::log_filter::set(filter).unwrap();
+                telemetry::log_filter::set(Some("inof")).unwrap_err();
+                tracing::debug!(target: "broker_core", step, "detail");
+                tracing::info!(target: "broker_core", step, "news");
+                tracing::info!(target: "openraft", step, "noise");
+                tracing::debug!(target: "h2::codec", step, "noise");
+                audit::changed(&Who::node(), "change", step, Ok(()));
+            }
+        });
+        let text = fs::read_to_string(path).unwrap();
+        let counts = ["first", "second", "third", "noise"].map(|word| text.matches(word).count());
+        assert_eq!(counts, [3, 1, 2, 0], "{text}");
     }
 
     #[test]
