@@ -46,6 +46,13 @@ pub(super) const COMMANDS: &[Command] = &[
         Put("cluster-name", &[("name", Text("{0}"))]),
     ),
     command(
+        "set_log_level",
+        &["log_level"],
+        "Setting log level to \"{0}\" ...",
+        Put("quorate/log-level", &[("filter", Text("{0}"))]),
+    )
+    .reach(Reach::OwnApi),
+    command(
         "set_vm_memory_high_watermark",
         &["fraction"],
         "Setting memory threshold on {node} to {0..} ...",

@@ -52,6 +52,9 @@ const QUEUES: Listing = Listing {
     is_wanted: is_wanted_queue,
 };
 
+const UNRESPONSIVE_QUEUES: Listing =
+    Listing { defaults: &["name"], is_wanted: |_, queue| queue["state"] != "running", ..QUEUES };
+
 const EXCHANGES: Listing = Listing {
     path: "exchanges/{vhost}",
     keys: &[
@@ -174,6 +177,15 @@ pub(super) const COMMANDS: &[Command] = &[
     )
     .extra(COLUMNS)
     .options(&[Opt::flag("online"), Opt::flag("offline"), Opt::flag("local"), Opt::value("timeout").default("60")])
+    .scope(Scope::Both),
+    command(
+        "list_unresponsive_queues",
+        &[],
+        "Listing unresponsive queues for vhost {vhost} ...",
+        List(&UNRESPONSIVE_QUEUES),
+    )
+    .extra(COLUMNS)
+    .options(&[Opt::flag("local"), Opt::value("queue-timeout")])
     .scope(Scope::Both),
     command("list_exchanges", &[], "Listing exchanges for vhost {vhost} ...", List(&EXCHANGES))
         .extra(COLUMNS)
