@@ -10,6 +10,7 @@ mod count;
 mod definitions;
 mod delays;
 mod differences;
+mod documents;
 mod expiry;
 mod fifo;
 mod finish;
@@ -36,6 +37,7 @@ use clap::Subcommand;
 use patterns::Expression;
 
 use self::{
+    documents::{Definitions, Link, Queue, read},
     old::{Old, Options},
     shovels::{Clients, Phase},
     skipped::Skipped,
@@ -62,8 +64,8 @@ pub(crate) enum Migrate {
     Finish {
         #[command(flatten)]
         options: Options,
-        /// Seconds after which the command gives up waiting; the shovels go on
-        #[arg(long, default_value_t = 3600, value_name = "SECONDS")]
+        /// Time after which the command gives up waiting, in seconds or such as 2h; the shovels go on
+        #[arg(long, default_value_t = 3600, value_name = "SECONDS", value_parser = crate::units::seconds::<u64>)]
         wait: u64,
         /// Finish although clients are still connected; what they publish later stays behind
         #[arg(long)]
@@ -134,13 +136,13 @@ fn act_on(
 }
 
 impl Migration<'_> {
-    fn includes(&self, vhost: &serde_json::Value) -> bool {
+    fn includes(&self, vhost: &str) -> bool {
         self.vhost.is_none_or(|only| vhost == only)
     }
 
     /// Returns whether a queue's messages are moved.
-    fn moves(&self, queue: &serde_json::Value) -> bool {
-        self.includes(&queue["vhost"]) && definitions::why_left(queue, &self.skipped).is_none()
+    fn moves(&self, queue: &Queue) -> bool {
+        self.includes(&queue.vhost) && definitions::why_left(queue, &self.skipped).is_none()
     }
 
     fn has_older_nodes(&self) -> bool {
@@ -165,8 +167,16 @@ impl Migration<'_> {
     }
 
     /// Returns the definitions of the old cluster and of the new one.
-    fn definitions(&self) -> Result<(serde_json::Value, serde_json::Value)> {
-        Ok((self.old.definitions()?, self.new.clone().without_warnings().get("definitions")?))
+    fn definitions(&self) -> Result<(Definitions, Definitions)> {
+        Ok((self.old.definitions()?, self.new_definitions()?))
+    }
+
+    fn new_definitions(&self) -> Result<Definitions> {
+        Definitions::of(self.new.clone().without_warnings().get("definitions")?)
+    }
+
+    fn links(&self) -> Result<Vec<Link>> {
+        read("list of links", &self.new.get("quorate/links")?)
     }
 
     fn check_clusters(&self) -> Result<()> {

@@ -99,7 +99,10 @@ fn supports(target: &str, definition: &Value, is_version_3: bool) -> bool {
 mod tests {
     use serde_json::json;
 
-    use super::{super::policies::Policies, *};
+    use super::{
+        super::{documents::Queue, policies::Policies},
+        *,
+    };
 
     /// Returns the policies of a classic queue, a quorum queue and a stream. The later definitions have priority.
     fn applied(kind: Kind, definitions: &[Value], is_version_3: bool) -> [String; 3] {
@@ -110,7 +113,7 @@ mod tests {
         narrow(&mut document, is_version_3);
         let policies = Policies::of(&document);
         ["classic", "quorum", "stream"].map(|queue_type| {
-            let queue = json!({"vhost": "v", "name": "q", "type": queue_type});
+            let queue = Queue::example("q", queue_type, json!({}));
             policies.applied(kind, &queue).map(|policy| policy.name.clone()).unwrap_or_default()
         })
     }

@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{
     Migration,
     definitions::{self, SECTIONS, identity, name},
+    documents::Definitions,
     shovels::Direction,
 };
 use crate::{
@@ -23,14 +24,14 @@ const PREFIX: &str = "quorate-migrate-copied.";
 /// A parameter has at most 64 KiB.
 const HASHES_PER_PARAMETER: usize = 3000;
 
-pub(super) fn is_record(parameter: &Value) -> bool {
-    text(&parameter["name"]).starts_with(PREFIX)
+pub(super) fn is_record(parameter: &str) -> bool {
+    parameter.starts_with(PREFIX)
 }
 
 /// Returns the items of `wanted` that the destination lacks and has not deleted.
 ///
 /// A queue or a virtual host returns in any case, with all that was deleted with it, since it may have messages to move.
-pub(super) fn to_copy(direction: Direction, wanted: &Value, destination: &Value, new: &Value) -> Value {
+pub(super) fn to_copy(direction: Direction, wanted: &Value, destination: &Value, new: &Definitions) -> Value {
     let (mut missing, recorded) = (definitions::missing(wanted, destination), recorded(new));
     let vhosts: BTreeSet<_> = items(&missing["vhosts"]).iter().map(|vhost| text(&vhost["name"])).collect();
     let queues: BTreeSet<_> = items(&missing["queues"]).iter().map(name).collect();
@@ -50,19 +51,18 @@ pub(super) fn to_copy(direction: Direction, wanted: &Value, destination: &Value,
 impl Migration<'_> {
     /// Records the items of `wanted` that the destination has.
     pub(super) fn record_copied(&self, direction: Direction, wanted: &Value) -> Result<()> {
-        let new = self.new.clone().without_warnings().get("definitions")?;
+        let new = self.new_definitions()?;
         let old = (direction == Direction::Back).then(|| self.old.definitions()).transpose()?;
-        let present = &hashes(direction, wanted) & &hashes(direction, old.as_ref().unwrap_or(&new));
+        let present = &hashes(direction, wanted) & &hashes(direction, &old.as_ref().unwrap_or(&new).raw);
         let parameters = records(&record_prefix(self.vhost), &present, &new);
         self.new.post_for("definitions", &json!({"global_parameters": parameters}))?;
         Ok(())
     }
 
-    pub(super) fn forget_copied(&self, new: &Value) -> Result<()> {
+    pub(super) fn forget_copied(&self, new: &Definitions) -> Result<()> {
         let prefix = record_prefix(self.vhost);
-        for (_, name) in items(&new["global_parameters"]).iter().map(name).filter(|(_, name)| name.starts_with(&prefix))
-        {
-            self.new.delete(&format!("global-parameters/{}", part(&name)), None)?;
+        for record in new.global_parameters.iter().filter(|record| record.name.starts_with(&prefix)) {
+            self.new.delete(&format!("global-parameters/{}", part(&record.name)), None)?;
         }
         Ok(())
     }
@@ -74,19 +74,19 @@ pub(super) fn record_prefix(vhost: Option<&str>) -> String {
 }
 
 /// Returns the parameters that complete the record under a prefix.
-fn records(prefix: &str, hashes: &BTreeSet<String>, new: &Value) -> Vec<Value> {
+fn records(prefix: &str, hashes: &BTreeSet<String>, new: &Definitions) -> Vec<Value> {
     let fresh = Vec::from_iter(hashes - &recorded_under(prefix, new));
     let record = |part: &[String]| json!({"name": format!("{prefix}{}", digest(&part.concat())), "value": part});
     fresh.chunks(HASHES_PER_PARAMETER).map(record).collect()
 }
 
-fn recorded(new: &Value) -> BTreeSet<String> {
+fn recorded(new: &Definitions) -> BTreeSet<String> {
     recorded_under(PREFIX, new)
 }
 
-fn recorded_under(prefix: &str, new: &Value) -> BTreeSet<String> {
-    let records = items(&new["global_parameters"]).iter().filter(|item| text(&item["name"]).starts_with(prefix));
-    records.flat_map(|record| items(&record["value"])).map(text).collect()
+fn recorded_under(prefix: &str, new: &Definitions) -> BTreeSet<String> {
+    let records = new.global_parameters.iter().filter(|item| item.name.starts_with(prefix));
+    records.flat_map(|record| items(&record.value)).map(text).collect()
 }
 
 fn recorded_sections() -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
@@ -114,6 +114,10 @@ pub(super) fn digest(text: &str) -> String {
 mod tests {
     use super::*;
 
+    fn record(direction: Direction, document: &Value) -> Vec<Value> {
+        records(PREFIX, &hashes(direction, document), &Definitions::partial(json!({})))
+    }
+
     #[test]
     fn what_was_deleted_here_is_not_copied_again_unless_it_went_with_a_queue() {
         let [kept, gone] = ["kept", "gone"].map(|name| json!({"vhost": "v", "name": name}));
@@ -121,10 +125,10 @@ mod tests {
         let bindings = ["kept", "gone"].map(binding);
         let mut old = json!({"users": [{"name": "leaver"}], "queues": [kept, gone], "bindings": bindings});
         let new =
-            json!({"queues": [kept], "global_parameters": records(PREFIX, &hashes(Direction::Forward, &old), &old)});
+            Definitions::partial(json!({"queues": [kept], "global_parameters": record(Direction::Forward, &old)}));
         old["users"] = json!([{"name": "leaver"}, {"name": "late"}]);
         assert_eq!(
-            to_copy(Direction::Forward, &old, &new, &new),
+            to_copy(Direction::Forward, &old, &new.raw, &new),
             json!({"users": [{"name": "late"}], "queues": [gone], "bindings": [binding("gone")]})
         );
     }
@@ -133,7 +137,7 @@ mod tests {
     fn each_direction_has_its_own_record() {
         let (wanted, empty) = (json!({"exchanges": [{"vhost": "v", "name": "x"}]}), json!({}));
         for recorded in Direction::ALL {
-            let new = json!({"global_parameters": records(PREFIX, &hashes(recorded, &wanted), &empty)});
+            let new = Definitions::partial(json!({"global_parameters": record(recorded, &wanted)}));
             for direction in Direction::ALL {
                 assert_eq!(to_copy(direction, &wanted, &empty, &new) == wanted, direction != recorded);
             }
@@ -143,11 +147,8 @@ mod tests {
     #[test]
     fn a_long_record_fits_its_parameters() {
         let users = json!({"users": Value::from_iter((0..3001).map(|name| json!({"name": name})))});
-        let sizes = Vec::from_iter(
-            records(PREFIX, &hashes(Direction::Forward, &users), &users)
-                .iter()
-                .map(|record| record["value"].to_string().len()),
-        );
+        let sizes =
+            Vec::from_iter(record(Direction::Forward, &users).iter().map(|record| record["value"].to_string().len()));
         assert_eq!(sizes, [57_001, 20]);
     }
 }

@@ -6,8 +6,8 @@ use anyhow::{Result, bail};
 use serde_json::{Value, json};
 
 use super::{
-    Migration, copied,
-    definitions::{self, name},
+    Migration, copied, definitions,
+    documents::{Definitions, Queue, read},
     expiry::Expiring,
     holds::fanout,
     shovels::{Direction, PREFIX, prefixed},
@@ -23,34 +23,35 @@ const IMPORT_ITEMS: usize = 200;
 
 impl Migration<'_> {
     /// Returns the definitions that this cluster is to have.
-    pub(super) fn wanted(&self, old: &Value, new: &Value) -> Value {
-        let mut wanted = definitions::movable(old, self.vhost, &self.skipped);
+    pub(super) fn wanted(&self, old: &Definitions, new: &Definitions) -> Result<Definitions> {
+        let mut wanted = Definitions::of(definitions::movable(old, self.vhost, &self.skipped))?;
         if let Some(keys) = self.order_keys.as_ref().filter(|_| !self.has_older_nodes()) {
-            self.old.fifo().add_policies(&mut wanted, new, keys);
+            self.old.fifo().add_policies(&mut wanted.raw, &wanted.queues, new, keys);
         }
-        wanted
+        Definitions::of(wanted.raw)
     }
 
     /// Returns the queues whose messages are to be moved. One that this cluster has refused is among them, so that its
     /// shovel fails and the migration cannot finish without it.
-    pub(super) fn copy_forward(&self, old: &Value, new: &Value, expiring: &Expiring) -> Result<Vec<Value>> {
-        let wanted = self.wanted(old, new);
-        self.import_old(&definitions::missing(&self.exchange_holds(old), old))?;
-        let mut missing = copied::to_copy(Direction::Forward, &wanted, new, new);
+    pub(super) fn copy_forward(&self, old: &Definitions, new: &Definitions, expiring: &Expiring) -> Result<Vec<Queue>> {
+        let wanted = self.wanted(old, new)?;
+        self.import_old(&definitions::missing(&self.exchange_holds(old), &old.raw))?;
+        let mut missing = copied::to_copy(Direction::Forward, &wanted.raw, &new.raw, new);
         if let Some(parameters) = missing["parameters"].as_array_mut() {
-            parameters.extend(expiring.holds(items(&wanted["queues"]), new));
+            parameters.extend(expiring.holds(&wanted.queues, new));
         }
         // The old cluster's own links would take messages from systems that it still serves.
         self.import_new("definitions?links=stopped", &missing)?;
-        self.record_copied(Direction::Forward, &wanted)?;
-        Ok(items(&wanted["queues"]).to_vec())
+        self.record_copied(Direction::Forward, &wanted.raw)?;
+        Ok(wanted.queues)
     }
 
     /// Does the same for the queues, exchanges and bindings of the virtual hosts that RabbitMQ has.
-    pub(super) fn copy_back(&self, new: &Value, old: &Value, expiring: &Expiring) -> Result<Vec<Value>> {
+    pub(super) fn copy_back(&self, new: &Definitions, old: &Definitions, expiring: &Expiring) -> Result<Vec<Queue>> {
         let all = definitions::movable(new, self.vhost, &self.skipped);
-        let vhosts: BTreeSet<_> = items(&old["vhosts"]).iter().map(|vhost| text(&vhost["name"])).collect();
-        let with_queues: BTreeSet<_> = items(&all["queues"]).iter().map(|queue| text(&queue["vhost"])).collect();
+        let vhosts: BTreeSet<_> = old.vhosts.iter().map(|vhost| vhost.name.clone()).collect();
+        let moved: Vec<Queue> = read("queues", &all["queues"])?;
+        let with_queues: BTreeSet<_> = moved.iter().map(|queue| queue.vhost.clone()).collect();
         if let Some(vhost) = with_queues.difference(&vhosts).next() {
             bail!("RabbitMQ has no virtual host '{vhost}': create it there, or name another with --vhost");
         }
@@ -58,14 +59,14 @@ impl Migration<'_> {
             Vec::from_iter(items(&all[section]).iter().filter(|item| vhosts.contains(&text(&item["vhost"]))).cloned())
         });
         let mut holds = self.exchange_holds(new);
-        holds["parameters"] = expiring.holds(&queues, new).into();
+        holds["parameters"] = expiring.holds(&moved, new).into();
         self.import_new("definitions", &holds)?;
         let wanted = json!({"queues": queues, "exchanges": exchanges, "bindings": bindings});
-        self.import_old(&copied::to_copy(Direction::Back, &wanted, old, new))?;
+        self.import_old(&copied::to_copy(Direction::Back, &wanted, &old.raw, new))?;
         self.record_copied(Direction::Back, &wanted)?;
         // The migration's own routes are not recorded, since they have to return whenever they are missing.
         let (mut exchanges, mut bindings) = (Vec::new(), Vec::new());
-        for (vhost, queue) in queues.iter().map(name) {
+        for (vhost, queue) in moved.iter().map(Queue::key) {
             let exchange = prefixed(PREFIX, &queue);
             exchanges.push(fanout(&vhost, &exchange));
             bindings.push(json!({
@@ -73,8 +74,8 @@ impl Migration<'_> {
                 "routing_key": "", "arguments": {},
             }));
         }
-        self.import_old(&definitions::missing(&json!({"exchanges": exchanges, "bindings": bindings}), old))?;
-        Ok(queues)
+        self.import_old(&definitions::missing(&json!({"exchanges": exchanges, "bindings": bindings}), &old.raw))?;
+        Ok(moved)
     }
 
     pub(super) fn import_new(&self, path: &str, document: &Value) -> Result<()> {

@@ -1,14 +1,18 @@
 //! Compares what the shovels have moved with what the destination has, at the end of a migration.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 
 use super::{
-    definitions::{by_name, is_stream},
+    definitions::{Name, by_name},
+    documents::{Definitions, Link, Queue},
     policies::Policies,
-    status::{Status, table},
+    shovels::Direction,
+    status::{Row, Status, table},
 };
-use crate::output::{self, Format, columns, text};
+use crate::output::{self, Format, columns};
 
 const COLUMNS: [&str; 7] = ["vhost", "queue", "left", "moved", "at_destination", "delivered_at_destination", "result"];
 
@@ -29,16 +33,47 @@ pub(super) struct Count {
     left_out: Vec<Value>,
 }
 
+/// Sums up the counters of shovels, which begin at zero whenever `finish` changes a shovel. A run that has overtaken the one
+/// before it between two looks is taken for the same, so the sum may be too low, but is never too high.
+#[derive(Default)]
+pub(super) struct Tally(BTreeMap<Name, Runs>);
+
+#[derive(Default)]
+struct Runs {
+    earlier: u64,
+    last: u64,
+}
+
+impl Tally {
+    pub(super) fn starting_with(links: &[Link], direction: Direction) -> Self {
+        let own = links.iter().filter(|link| link.direction() == Some(direction));
+        Tally(own.filter_map(|link| Some((link.queue()?, Runs { earlier: 0, last: link.forwarded }))).collect())
+    }
+
+    pub(super) fn add_earlier_runs(&mut self, rows: &mut [Row]) {
+        for row in rows {
+            let runs = self.0.entry(row.key()).or_default();
+            // A shovel whose node does not answer shows zero too, and later its old count again.
+            if row.forwarded < runs.last && (row.forwarded > 0 || row.is_in("running")) {
+                *runs = Runs { earlier: runs.earlier + runs.last, last: 0 };
+            }
+            runs.last = runs.last.max(row.forwarded);
+            row.set_total(runs.earlier + runs.last);
+        }
+    }
+}
+
 impl Outcome {
-    fn of(row: &Value, may_shrink: bool) -> Self {
-        let [moved, held, delivered] =
-            ["moved", "at_destination", "delivered_at_destination"].map(|field| row[field].as_u64());
-        if held.unwrap_or(0).saturating_add(delivered.unwrap_or(0)) >= moved.unwrap_or(0) {
+    fn of(row: &Row, may_shrink: bool) -> Self {
+        let delivered = row.delivered_at_destination.unwrap_or(0);
+        let found = row.at_destination.unwrap_or(0).saturating_add(delivered);
+        if found >= row.total {
             return Outcome::Counted;
         }
-        // A node that fails takes its counters of deliveries with it.
-        let is_unread = row["consumers_at_destination"] == 0 && delivered.unwrap_or(0) == 0;
-        if held.is_some() && is_unread && !may_shrink { Outcome::Missing } else { Outcome::Confirmed }
+        // A node that fails takes its counters of deliveries with it. Earlier runs were for consumers, who may have left.
+        let is_unread = row.consumers_at_destination == Some(0) && delivered == 0;
+        let is_short = row.at_destination.is_some() && found < row.forwarded;
+        if is_short && is_unread && !may_shrink { Outcome::Missing } else { Outcome::Confirmed }
     }
 
     fn name(self) -> &'static str {
@@ -52,18 +87,16 @@ impl Outcome {
 
 impl Count {
     /// Takes the last status and the definitions of the destination.
-    pub(super) fn of(status: Status, destination: &Value) -> Self {
-        let policies = Policies::of(destination);
-        let queues = by_name(&destination["queues"]);
+    pub(super) fn of(status: Status, destination: &Definitions) -> Self {
+        let policies = Policies::of(&destination.raw);
+        let queues = by_name(&destination.queues);
         let mut rows = Vec::new();
-        for mut row in status.queues {
-            let queue = queues.get(&(text(&row["vhost"]), text(&row["queue"])));
-            let may_shrink = queue.is_some_and(|queue| may_shrink(queue, &policies));
+        for row in status.queues {
+            let outcome = Outcome::of(&row, queues.get(&row.key()).is_some_and(|queue| may_shrink(queue, &policies)));
             // The status has a stream's offset there, which is not a number of messages.
-            row["moved"] = row["forwarded"].clone();
-            let outcome = Outcome::of(&row, may_shrink);
-            row["result"] = outcome.name().into();
-            rows.push((outcome, COLUMNS.iter().map(|column| (*column, row[column].clone())).collect()));
+            let mut shown = json!(Row { moved: row.total, ..row });
+            shown["result"] = outcome.name().into();
+            rows.push((outcome, COLUMNS.iter().map(|column| (*column, shown[column].clone())).collect()));
         }
         rows.sort_by_key(|(outcome, _)| *outcome);
         Count { rows, left_out: status.left_out }
@@ -97,8 +130,8 @@ impl Count {
 }
 
 /// Returns whether messages leave an unread queue without being lost. A stream's originals stay in the source.
-fn may_shrink(queue: &Value, policies: &Policies) -> bool {
-    let keys: &[&str] = if is_stream(queue) { &["max-age", "max-length-bytes"] } else { &["dead-letter-exchange"] };
+fn may_shrink(queue: &Queue, policies: &Policies) -> bool {
+    let keys: &[&str] = if queue.is_stream() { &["max-age", "max-length-bytes"] } else { &["dead-letter-exchange"] };
     keys.iter().any(|key| policies.has(queue, key))
 }
 
@@ -114,7 +147,7 @@ mod tests {
             ("classic", "x-dead-letter-exchange", true),
             ("stream", "x-max-length-bytes", true),
         ] {
-            let queue = json!({"type": kind, "arguments": {argument: 1}});
+            let queue = Queue::example("q", kind, json!({argument: 1}));
             assert_eq!(may_shrink(&queue, &Policies::of(&json!({}))), expected);
         }
     }
@@ -128,11 +161,29 @@ mod tests {
             (Some(99), 0, 0, true, Outcome::Confirmed),
             (None, 0, 0, false, Outcome::Confirmed),
         ] {
-            let row = json!({
-                "moved": 100, "at_destination": held, "delivered_at_destination": delivered,
-                "consumers_at_destination": consumers,
-            });
+            let row = Row {
+                total: 100,
+                forwarded: 100,
+                at_destination: held,
+                delivered_at_destination: Some(delivered),
+                consumers_at_destination: Some(consumers),
+                ..Row::default()
+            };
             assert_eq!(Outcome::of(&row, has_limit), expected);
         }
+    }
+
+    #[test]
+    fn a_restart_of_a_shovel_takes_nothing_off_the_count() {
+        let mut tally = Tally::default();
+        let looks = [(934, "running"), (0, "starting"), (934, "running"), (802, "running"), (0, "running")];
+        let rows = looks.map(|(forwarded, state)| {
+            let mut rows = [Row { forwarded, state: Some(state.to_owned()), ..Row::default() }];
+            tally.add_earlier_runs(&mut rows);
+            let [row] = rows;
+            row
+        });
+        assert_eq!(rows.each_ref().map(|row| row.moved), [934, 934, 934, 1736, 1736]);
+        assert_eq!(Outcome::of(&rows[4], false), Outcome::Confirmed);
     }
 }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::{
-    copied, expiry, holds,
+    copied,
+    documents::{Definitions, Queue},
+    expiry, holds,
     shovels::{Direction, PREFIX},
     skipped::Skipped,
 };
@@ -34,36 +36,31 @@ pub(super) fn name(item: &Value) -> Name {
     (text(&item["vhost"]), text(&item["name"]))
 }
 
-pub(super) fn by_name(list: &Value) -> BTreeMap<Name, &Value> {
-    items(list).iter().map(|item| (name(item), item)).collect()
-}
-
-pub(super) fn is_stream(queue: &Value) -> bool {
-    queue["type"] == "stream" || queue["arguments"]["x-queue-type"] == "stream"
+pub(super) fn by_name(queues: &[Queue]) -> BTreeMap<Name, &Queue> {
+    queues.iter().map(|queue| (queue.key(), queue)).collect()
 }
 
 /// Returns why a queue and its messages stay behind; `None` if they are moved.
-pub(super) fn why_left(queue: &Value, skipped: &Skipped) -> Option<&'static str> {
-    if skipped.includes(queue) {
+pub(super) fn why_left(queue: &Queue, skipped: &Skipped) -> Option<&'static str> {
+    if skipped.includes(&queue.name) {
         return Some("--skip leaves it out");
     }
-    if queue["exclusive"] == true || queue["auto_delete"] == true || text(&queue["name"]).starts_with("amq.") {
+    if queue.exclusive || queue.auto_delete || queue.name.starts_with("amq.") {
         return Some(
             "it is exclusive, auto-delete or named by the server, so it belongs to its clients, who declare it again",
         );
     }
-    queue["arguments"]
-        .get("x-internal-purpose")
-        .map(|_| "it belongs to a shovel or a federation link, which has to empty it")
+    queue
+        .has_argument("x-internal-purpose")
+        .then_some("it belongs to a shovel or a federation link, which has to empty it")
 }
 
 /// Returns the part of a document that a migration copies: of one virtual host, or of all.
-pub(super) fn movable(document: &Value, vhost: Option<&str>, skipped: &Skipped) -> Value {
+pub(super) fn movable(definitions: &Definitions, vhost: Option<&str>, skipped: &Skipped) -> Value {
     let includes = |name: &Value| vhost.is_none_or(|only| name == only);
-    let names = |section: &str, is_wanted: &dyn Fn(&Value) -> bool| -> BTreeSet<Name> {
-        items(&document[section]).iter().filter(|item| is_wanted(item)).map(name).collect()
-    };
-    let queues = names("queues", &|queue| why_left(queue, skipped).is_none());
+    let document = &definitions.raw;
+    let moved = definitions.queues.iter().filter(|queue| why_left(queue, skipped).is_none());
+    let queues: BTreeSet<Name> = moved.map(Queue::key).collect();
     let is_of_link = |exchange: &Value| [PREFIX, "federation: "].iter().any(|start| text(exchange).starts_with(start));
     let permitted = items(&document["permissions"]).iter().filter(|item| includes(&item["vhost"]));
     let users: BTreeSet<_> = permitted.map(|item| text(&item["user"])).collect();
@@ -71,11 +68,16 @@ pub(super) fn movable(document: &Value, vhost: Option<&str>, skipped: &Skipped) 
         "vhosts" => includes(&item["name"]),
         "users" => vhost.is_none() || users.contains(&text(&item["name"])),
         "global_parameters" => {
-            vhost.is_none() && !copied::is_record(item) && !OF_CLUSTER.iter().any(|own| item["name"] == *own)
+            vhost.is_none()
+                && !copied::is_record(&text(&item["name"]))
+                && !OF_CLUSTER.iter().any(|own| item["name"] == *own)
         }
         _ if !includes(&item["vhost"]) => false,
         "policies" | "parameters" if text(&item["name"]).starts_with(holds::HOLD) => false,
-        "parameters" => Direction::of(item).is_none() && item["component"] != expiry::HOLD,
+        "parameters" => {
+            Direction::of(&text(&item["component"]), &text(&item["name"])).is_none()
+                && item["component"] != expiry::HOLD
+        }
         "exchanges" => !is_of_link(&item["name"]),
         "queues" => queues.contains(&name(item)),
         "bindings" if item["destination_type"] == "queue" => {
@@ -122,7 +124,7 @@ pub(super) fn differing<'a>(wanted: &'a Value, present: &Value) -> Vec<(&'static
     let settings = |item: &Value| {
         let mut item = item.clone();
         // Brokers differ in whether they write the default type.
-        let is_stream = is_stream(&item);
+        let is_stream = item["type"] == "stream" || item["arguments"]["x-queue-type"] == "stream";
         item.get_mut("arguments").and_then(Value::as_object_mut).map(|arguments| arguments.remove("x-queue-type"));
         (is_stream, identity(&item, &SETTINGS))
     };
@@ -161,7 +163,7 @@ mod tests {
             "vhosts": [{"name": "v"}, {"name": "w"}],
             "users": [{"name": "a", "password_hash": "1"}, {"name": "b"}],
             "permissions": [{"vhost": "v", "user": "a"}, {"vhost": "w", "user": "b"}],
-            "global_parameters": [{"name": "cluster_name"}],
+            "global_parameters": [{"name": "cluster_name", "value": "c"}],
             "queues": [{"vhost": "v", "name": "q"}, {"vhost": "v", "name": "own", "auto_delete": true}, {"vhost": "w", "name": "q"}],
             "bindings": [binding("x", "q"), binding("x", "own"), binding("quorate-migrate.q", "q")],
         })
@@ -170,8 +172,11 @@ mod tests {
     #[test]
     fn a_virtual_host_comes_with_its_users_and_without_the_queues_of_clients() {
         let one = ["vhosts", "users", "permissions", "queues", "bindings"].map(|section| (section, 1));
-        assert_eq!(counts(&movable(&document(), Some("v"), &Skipped::default())), one);
-        assert_eq!(movable(&document(), None, &Skipped::default())["global_parameters"], json!([]));
+        assert_eq!(counts(&movable(&Definitions::partial(document()), Some("v"), &Skipped::default())), one);
+        assert_eq!(
+            movable(&Definitions::partial(document()), None, &Skipped::default())["global_parameters"],
+            json!([])
+        );
     }
 
     #[test]

@@ -7,33 +7,32 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use serde_json::Value;
 
 use super::{
     Migration,
-    definitions::{Name, by_name, name},
+    definitions::{Name, by_name},
+    documents::{Definitions, Queue},
     policies::Policies,
     shovels::Direction,
 };
-use crate::output::{items, text};
 
 impl Migration<'_> {
     /// Returns the delay queues in the definitions of the cluster that is being left.
-    pub(super) fn delay_queues(&self, direction: Direction, definitions: &Value) -> Result<BTreeSet<Name>> {
+    pub(super) fn delay_queues(&self, direction: Direction, definitions: &Definitions) -> Result<BTreeSet<Name>> {
         let Some(pattern) = &self.delay_pattern else { return Ok(BTreeSet::new()) };
-        let policies = Policies::of(definitions);
-        let queues: Vec<_> = items(&definitions["queues"]).iter().filter(|queue| self.moves(queue)).collect();
+        let policies = Policies::of(&definitions.raw);
+        let queues: Vec<_> = definitions.queues.iter().filter(|queue| self.moves(queue)).collect();
         let mut delays = BTreeSet::new();
         for queue in queues.iter().filter(|queue| policies.has(queue, "dead-letter-exchange")) {
-            if pattern.matches(text(&queue["name"]).as_bytes()) {
-                delays.insert(name(queue));
+            if pattern.matches(queue.name.as_bytes()) {
+                delays.insert(queue.key());
             }
         }
         if delays.is_empty() {
             return Ok(BTreeSet::new());
         }
         let lists = self.queue_lists(direction)?;
-        let [sources, destinations] = lists.each_ref().map(by_name);
+        let [sources, destinations] = lists.each_ref().map(|list| by_name(list));
         delays.retain(|queue| sources.get(queue).is_some_and(|source| !is_read(source)));
         delays.retain(|queue| !destinations.get(queue).is_some_and(|destination| is_read(destination)));
         // Without another queue, the messages that are due would not be moved.
@@ -41,6 +40,6 @@ impl Migration<'_> {
     }
 }
 
-fn is_read(queue: &Value) -> bool {
-    queue["consumers"].as_u64() > Some(0) || queue["message_stats"]["deliver_get"].as_u64() > Some(0)
+fn is_read(queue: &Queue) -> bool {
+    queue.consumers > Some(0) || queue.delivered > Some(0)
 }

@@ -1,13 +1,12 @@
 //! The ways in which a queue or a stream behaves differently during or after a migration.
 
-use serde_json::Value;
-
 use super::{
+    documents::Queue,
     fifo::{self, Fifo},
-    policies::{Policies, queue_type},
+    policies::Policies,
 };
 
-pub(super) fn of_stream(stream: &Value, policies: &Policies, uses_stream_protocol: bool) -> Vec<&'static str> {
+pub(super) fn of_stream(stream: &Queue, policies: &Policies, uses_stream_protocol: bool) -> Vec<&'static str> {
     let mut remarks = vec![
         "Its messages get new offsets and times, so an offset or a time that a client keeps itself points elsewhere. \
          Publishing ids are not moved",
@@ -35,7 +34,7 @@ pub(super) fn of_stream(stream: &Value, policies: &Policies, uses_stream_protoco
     remarks
 }
 
-pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay: bool) -> Vec<&'static str> {
+pub(super) fn of_queue(queue: &Queue, policies: &Policies, order: Fifo, is_delay: bool) -> Vec<&'static str> {
     let mut remarks = Vec::new();
     if is_delay {
         remarks.push(
@@ -56,12 +55,12 @@ pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay
     if policies.has(queue, "max-length") || policies.has(queue, "max-length-bytes") {
         remarks.push("Has a length limit: its messages are moved only as there is room, and `finish` waits for that");
     }
-    if queue["arguments"].get("x-expires").is_some() {
+    if queue.has_argument("x-expires") {
         remarks.push(
             "Has x-expires, which no policy of RabbitMQ overrides: it expires there if it has neither a consumer nor a \
              connected shovel for that long",
         );
-        if queue_type(queue) == "quorum" {
+        if queue.queue_type() == "quorum" {
             remarks.push("While it has no consumer, the shovel moves up to four messages in each x-expires to keep it");
         }
     } else if policies.has(queue, "expires") {
@@ -71,16 +70,16 @@ pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay
         remarks
             .push("Will be ordered by priority: add \"max-priority\": 0 to its policy here before its messages move");
     }
-    if order == Fifo::Classic && queue_type(queue) == "quorum" {
+    if order == Fifo::Classic && queue.queue_type() == "quorum" {
         remarks.push("If its messages have priorities, they are ordered strictly here; RabbitMQ 4.2 has two levels");
     }
-    if order == Fifo::All && queue_type(queue) == "quorum" && !policies.has(queue, "delivery-limit") {
+    if order == Fifo::All && queue.queue_type() == "quorum" && !policies.has(queue, "delivery-limit") {
         remarks.push(
             "Gets a delivery limit of 20, as in RabbitMQ 4, and then drops or dead-letters a message. To avoid that, \
              add \"delivery-limit\": -1 to its policy here",
         );
     }
-    if queue_type(queue) == "quorum" && (order == Fifo::Classic || policies.has(queue, "delivery-limit")) {
+    if queue.queue_type() == "quorum" && (order == Fifo::Classic || policies.has(queue, "delivery-limit")) {
         remarks.push(
             "The delivery counts of its messages start again. A shovel that stops while it holds messages uses up one \
              of their deliveries",
@@ -98,13 +97,13 @@ mod tests {
     #[test]
     fn limits_that_are_new_or_count_differently_are_named() {
         let policies = Policies::of(&json!({}));
-        let names_limit = |order, arguments: Value| {
-            let remarks = of_queue(&json!({"type": "quorum", "arguments": arguments}), &policies, order, false);
+        let names_limit = |order, arguments| {
+            let remarks = of_queue(&Queue::example("q", "quorum", arguments), &policies, order, false);
             remarks.concat().contains("delivery limit of 20")
         };
         assert!(names_limit(Fifo::All, json!({})));
         assert!(!names_limit(Fifo::All, json!({"x-delivery-limit": 5})) && !names_limit(Fifo::Classic, json!({})));
-        let stream = json!({"arguments": {"x-max-length-bytes": 1}});
+        let stream = Queue::example("s", "stream", json!({"x-max-length-bytes": 1}));
         assert!(of_stream(&stream, &policies, true).concat().contains("32 bytes"));
     }
 }

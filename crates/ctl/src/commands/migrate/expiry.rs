@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use super::{
     Migration,
     copied::{self, digest, record_prefix},
-    definitions::{Name, name},
+    definitions::Name,
+    documents::{Definitions, Parameter, Queue},
     in_parallel,
 };
 use crate::{
@@ -25,28 +26,25 @@ const NAMES_PER_PARAMETER: usize = 40;
 pub(super) struct Expiring(BTreeSet<String>);
 
 impl Expiring {
-    pub(super) fn of(definitions: [&Value; 2]) -> Self {
-        let all =
-            definitions.into_iter().flat_map(|one| items(&one["policies"]).iter().chain(items(&one["parameters"])));
+    pub(super) fn of(definitions: [&Definitions; 2]) -> Self {
+        let policies = definitions.iter().flat_map(|one| &one.policies);
+        let of_policies = policies.filter(|one| one.definition.get("expires").is_some()).map(|one| &one.vhost);
         // An operator policy is a parameter, whose value RabbitMQ may export as nested lists.
-        let expires = |item: &&Value| {
-            item["definition"].get("expires").is_some()
-                || (item["component"] == "operator_policy" && item["value"].to_string().contains("expires"))
-        };
-        Expiring(all.filter(expires).map(|item| text(&item["vhost"])).collect())
+        let parameters = definitions.iter().flat_map(|one| &one.parameters);
+        let of_operators =
+            parameters.filter(|one| one.component == "operator_policy" && one.value.to_string().contains("expires"));
+        Expiring(of_policies.chain(of_operators.map(|one| &one.vhost)).cloned().collect())
     }
 
-    pub(super) fn includes(&self, queue: &Value) -> bool {
-        queue["arguments"].get("x-expires").is_some() || self.0.contains(&text(&queue["vhost"]))
+    pub(super) fn includes(&self, queue: &Queue) -> bool {
+        queue.has_argument("x-expires") || self.0.contains(&queue.vhost)
     }
 
     /// Returns the parameters for those of these queues that may expire, and have none in this cluster yet.
-    pub(super) fn holds(&self, queues: &[Value], new: &Value) -> Vec<Value> {
-        let held: BTreeSet<_> =
-            items(&new["parameters"]).iter().filter(|item| item["component"] == HOLD).map(name).collect();
-        let hold =
-            |queue: &Value| json!({"vhost": queue["vhost"], "component": HOLD, "name": queue["name"], "value": {}});
-        queues.iter().filter(|queue| self.includes(queue) && !held.contains(&name(queue))).map(hold).collect()
+    pub(super) fn holds(&self, queues: &[Queue], new: &Definitions) -> Vec<Value> {
+        let held: BTreeSet<_> = new.parameters.iter().filter(|one| one.component == HOLD).map(Parameter::key).collect();
+        let hold = |queue: &Queue| json!({"vhost": queue.vhost, "component": HOLD, "name": queue.name, "value": {}});
+        queues.iter().filter(|queue| self.includes(queue) && !held.contains(&queue.key())).map(hold).collect()
     }
 }
 
@@ -59,15 +57,14 @@ impl Migration<'_> {
         Ok(())
     }
 
-    pub(super) fn expired(&self, new: &Value) -> BTreeSet<Name> {
+    pub(super) fn expired(&self, new: &Definitions) -> BTreeSet<Name> {
         recorded_expiries(new).filter(|(vhost, _)| self.vhost.is_none_or(|only| vhost == only)).collect()
     }
 
     /// Removes the holds. Each queue's time to expire starts then.
-    pub(super) fn release_holds(&self, new: &Value) -> Result<()> {
-        let holds =
-            items(&new["parameters"]).iter().filter(|item| item["component"] == HOLD && self.includes(&item["vhost"]));
-        let holds: Vec<_> = holds.map(name).collect();
+    pub(super) fn release_holds(&self, new: &Definitions) -> Result<()> {
+        let holds = new.parameters.iter().filter(|one| one.component == HOLD && self.includes(&one.vhost));
+        let holds: Vec<_> = holds.map(Parameter::key).collect();
         in_parallel(&holds, |(vhost, queue)| self.delete(&format!("parameters/{HOLD}/{}/{}", part(vhost), part(queue))))
     }
 }
@@ -83,9 +80,9 @@ fn expiry_records(queues: &BTreeSet<Name>) -> Vec<Value> {
     by_vhost.flat_map(|queues| queues.chunks(NAMES_PER_PARAMETER)).map(record).collect()
 }
 
-fn recorded_expiries(new: &Value) -> impl Iterator<Item = Name> {
-    let records = items(&new["global_parameters"]).iter().filter(|item| copied::is_record(item));
-    let values = records.map(|record| &record["value"]);
+fn recorded_expiries(new: &Definitions) -> impl Iterator<Item = Name> {
+    let records = new.global_parameters.iter().filter(|one| copied::is_record(&one.name));
+    let values = records.map(|record| &record.value);
     values.flat_map(|value| items(&value["expired"]).iter().map(|queue| (text(&value["vhost"]), text(queue))))
 }
 
@@ -99,6 +96,9 @@ mod tests {
         let queues: BTreeSet<Name> = (0..100).map(queue).collect();
         let records = expiry_records(&queues);
         assert!(records.iter().all(|record| record["value"].to_string().len() < 64 * 1024));
-        assert_eq!(BTreeSet::from_iter(recorded_expiries(&json!({"global_parameters": records}))), queues);
+        assert_eq!(
+            BTreeSet::from_iter(recorded_expiries(&Definitions::partial(json!({"global_parameters": records})))),
+            queues
+        );
     }
 }

@@ -11,10 +11,11 @@ use serde_json::{Value, json};
 
 use super::{
     copied::digest,
-    definitions::{Name, is_stream, name},
-    policies::{Kind, Policies, object, patterns_for, queue_type},
+    definitions::{Name, name},
+    documents::{Definitions, Queue},
+    policies::{Kind, Policies, object, patterns_for},
 };
-use crate::output::{items, text};
+use crate::output::items;
 
 const POLICY: &str = "quorate-migrate.fifo";
 const KEY: &str = "max-priority";
@@ -32,27 +33,27 @@ pub(super) enum Fifo {
 }
 
 impl Fifo {
-    pub(super) fn includes(self, queue: &Value) -> bool {
+    pub(super) fn includes(self, queue: &Queue) -> bool {
         let has_type = match self {
             Fifo::None => false,
-            Fifo::Classic => queue_type(queue) == "classic",
+            Fifo::Classic => queue.queue_type() == "classic",
             Fifo::All => true,
         };
         has_type && is_subject_to_key(queue)
     }
 
     /// Adds the policies to the definitions that are to be copied.
-    pub(super) fn add_policies(self, wanted: &mut Value, new: &Value, keys: &Value) {
-        let moved: BTreeSet<Name> = items(&wanted["queues"]).iter().map(name).collect();
+    pub(super) fn add_policies(self, wanted: &mut Value, queues: &[Queue], new: &Definitions, keys: &Value) {
+        let moved: BTreeSet<Name> = queues.iter().map(Queue::key).collect();
         // Queues that were here before the migration keep their priorities.
-        let residents = items(&new["queues"]).iter().filter(|queue| !moved.contains(&name(queue)));
-        let shared: BTreeSet<_> = residents.map(|queue| text(&queue["vhost"])).collect();
-        let present: BTreeSet<Name> = Kind::ALL.iter().flat_map(|kind| kind.items(new)).map(name).collect();
+        let residents = new.queues.iter().filter(|queue| !moved.contains(&queue.key()));
+        let shared: BTreeSet<_> = residents.map(|queue| queue.vhost.clone()).collect();
+        let present: BTreeSet<Name> = Kind::ALL.iter().flat_map(|kind| kind.names(new)).collect();
         let mut by_vhost: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (vhost, queue) in items(&wanted["queues"]).iter().filter(|queue| self.includes(queue)).map(name) {
+        for (vhost, queue) in queues.iter().filter(|queue| self.includes(queue)).map(Queue::key) {
             by_vhost.entry(vhost).or_default().push(queue);
         }
-        self.extend_operator_policies(wanted, &shared, keys);
+        self.extend_operator_policies(wanted, queues, &shared, keys);
         for (vhost, mut queues) in by_vhost {
             if !shared.contains(&vhost) || present.contains(&(vhost.clone(), POLICY.to_owned())) {
                 self.add_pair(wanted, &vhost, POLICY, ".*", keys);
@@ -76,13 +77,13 @@ impl Fifo {
     }
 
     /// Adds the key to the operator policies that need it, unless that would take another queue's priorities away.
-    fn extend_operator_policies(self, wanted: &mut Value, shared: &BTreeSet<String>, keys: &Value) {
+    fn extend_operator_policies(self, wanted: &mut Value, queues: &[Queue], shared: &BTreeSet<String>, keys: &Value) {
         let policies = Policies::of(wanted);
         let mut needed = BTreeSet::new();
         let mut harmful = BTreeSet::new();
-        for queue in items(&wanted["queues"]).iter().filter(|queue| is_subject_to_key(queue)) {
+        for queue in queues.iter().filter(|queue| is_subject_to_key(queue)) {
             let Some(policy) = policies.applied(Kind::Operator, queue) else { continue };
-            let vhost = text(&queue["vhost"]);
+            let vhost = queue.vhost.clone();
             if !self.includes(queue) || shared.contains(&vhost) {
                 harmful.insert((vhost, policy.name.clone()));
             } else if is_displaced(queue, &policies) {
@@ -115,27 +116,33 @@ pub(super) fn available_keys(flags: &Value) -> Option<Value> {
 }
 
 /// Returns whether the user's policies keep the key from a queue.
-pub(super) fn is_displaced(queue: &Value, policies: &Policies) -> bool {
+pub(super) fn is_displaced(queue: &Queue, policies: &Policies) -> bool {
     !policies.has(queue, KEY) && Kind::ALL.iter().all(|kind| policies.applied(*kind, queue).is_some())
 }
 
-fn is_subject_to_key(queue: &Value) -> bool {
-    !is_stream(queue) && queue["arguments"].get("x-max-priority").is_none()
+fn is_subject_to_key(queue: &Queue) -> bool {
+    !queue.is_stream() && !queue.has_argument("x-max-priority")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn queue(name: &str, kind: &str) -> Value {
-        json!({"vhost": "v", "name": name, "type": kind})
+    fn queue(name: &str, kind: &str) -> Queue {
+        Queue::example(name, kind, json!({}))
     }
 
     #[test]
     fn queues_that_were_here_before_are_not_matched() {
         for (residents, pattern) in [(vec![], ".*"), (vec![queue("own", "classic")], "^(a)$")] {
-            let mut wanted = json!({"queues": [queue("a", "classic"), queue("b", "quorum")], "policies": []});
-            Fifo::Classic.add_policies(&mut wanted, &json!({"queues": residents}), &json!({KEY: 0}));
+            let mut wanted = json!({"policies": []});
+            let new = Definitions { queues: residents, ..Definitions::partial(json!({})) };
+            Fifo::Classic.add_policies(
+                &mut wanted,
+                &[queue("a", "classic"), queue("b", "quorum")],
+                &new,
+                &json!({KEY: 0}),
+            );
             assert_eq!(wanted["policies"][0]["pattern"], pattern);
         }
     }
@@ -146,8 +153,8 @@ mod tests {
             let [regular, operator] =
                 Kind::ALL.map(|kind| kind.item("v", "p", json!({"pattern": "", "definition": {"max-length": 1}})));
             let queues = [queue("a", "classic"), queue("b", other)];
-            let mut wanted = json!({"queues": queues, "policies": [regular], "parameters": [operator]});
-            Fifo::Classic.add_policies(&mut wanted, &json!({}), &json!({KEY: 0}));
+            let mut wanted = json!({"policies": [regular], "parameters": [operator]});
+            Fifo::Classic.add_policies(&mut wanted, &queues, &Definitions::partial(json!({})), &json!({KEY: 0}));
             let policies = Policies::of(&wanted);
             assert_eq!(is_displaced(&queues[0], &policies), expected);
             assert_eq!(policies.values(&queues[0], "max-length").count(), 2);

@@ -6,12 +6,11 @@ use std::{
 };
 
 use anyhow::{Result, bail, ensure};
-use serde_json::Value;
 
 use super::{
     Migration, POLL_INTERVAL, SETTLE_TIME,
-    count::Count,
-    definitions::name,
+    count::{Count, Tally},
+    documents::Definitions,
     holds::HOLD,
     in_parallel,
     shovels::{Clients, Direction, PREFIX, Phase},
@@ -19,7 +18,7 @@ use super::{
 };
 use crate::{
     client::{Error, part},
-    output::{Format, items},
+    output::Format,
     terminal,
 };
 
@@ -48,6 +47,7 @@ impl Migration<'_> {
     fn drain(&self, direction: Direction, wait: Duration, ignores_clients: bool) -> Result<Status> {
         let phase = if direction == Direction::Back { Phase::Back } else { Phase::Drain };
         let mut clients = if ignores_clients { Clients::Left } else { Clients::Remain };
+        let mut tally = Tally::starting_with(&self.links()?, direction);
         let mut synced = self.sync(phase, clients)?;
         let begin = Instant::now();
         let mut busy_at = begin;
@@ -56,7 +56,8 @@ impl Migration<'_> {
         let mut shown = String::new();
         loop {
             let asked_at = Instant::now();
-            let status = self.status_of(direction, &synced.delays)?;
+            let mut status = self.status_of(direction, &synced.delays)?;
+            tally.add_earlier_runs(&mut status.queues);
             // Listing many queues is work for both clusters, so it takes at most half of the time.
             let pause = asked_at.elapsed().max(POLL_INTERVAL);
             let obstacle = status.obstacle(ignores_clients);
@@ -101,30 +102,29 @@ impl Migration<'_> {
         }
     }
 
-    fn clean_up(&self, old: &Value, new: &Value, direction: Direction) -> Result<()> {
+    fn clean_up(&self, old: &Definitions, new: &Definitions, direction: Direction) -> Result<()> {
         let mut streams = self.streams(old, new, false)?;
-        streams.advance(&self.new.get("quorate/links")?);
+        streams.advance(&self.links()?);
         self.new.post_for("definitions", &streams.definitions())?;
         // The shovels that keep queues alive are deleted late. One stays until the end, so that the command can be repeated.
         let mut shovels: Vec<_> = self.shovels(new).collect();
-        shovels.sort_by_key(|one| (Direction::of(one) == Some(direction), one["value"]["dest-keep-alive"].is_string()));
+        shovels.sort_by_key(|one| (one.direction == direction, one.settings.dest_keep_alive.is_some()));
         let last = shovels.pop();
         let (late, early): (Vec<_>, Vec<_>) =
-            shovels.into_iter().partition(|shovel| shovel["value"]["dest-keep-alive"].is_string());
-        in_parallel(&early, |shovel| self.delete_shovel(&name(shovel)))?;
-        let own = |definitions: &Value, prefix: &str| -> Vec<String> {
-            let exchanges =
-                items(&definitions["exchanges"]).iter().filter(|one| self.includes(&one["vhost"])).map(name);
-            let own = exchanges.filter(|(_, name)| name.starts_with(prefix));
-            own.map(|(vhost, name)| format!("exchanges/{}/{}", part(&vhost), part(&name))).collect()
+            shovels.into_iter().partition(|shovel| shovel.settings.dest_keep_alive.is_some());
+        in_parallel(&early, |shovel| self.delete_shovel(&shovel.key))?;
+        let own = |definitions: &Definitions, prefix: &str| -> Vec<String> {
+            let own =
+                definitions.exchanges.iter().filter(|one| self.includes(&one.vhost) && one.name.starts_with(prefix));
+            own.map(|one| format!("exchanges/{}/{}", part(&one.vhost), part(&one.name))).collect()
         };
         in_parallel(&own(old, PREFIX), |path| self.old.delete(path))?;
         in_parallel(&own(new, HOLD), |path| self.delete(path))?;
         self.restore_exchanges(if direction == Direction::Back { old } else { new }, direction)?;
-        in_parallel(&late, |shovel| self.delete_shovel(&name(shovel)))?;
+        in_parallel(&late, |shovel| self.delete_shovel(&shovel.key))?;
         self.hold_old_queues(old, &[])?;
         self.release_holds(new)?;
-        last.map(|shovel| self.delete_shovel(&name(shovel))).transpose()?;
+        last.map(|shovel| self.delete_shovel(&shovel.key)).transpose()?;
         self.forget_copied(new)
     }
 

@@ -4,18 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use api_documents::Exchange;
 use serde_json::{Value, json};
 
 use super::{
     Migration,
     copied::digest,
-    definitions::{Name, name},
+    definitions::Name,
+    documents::{Definitions, Queue},
     policies::{Kind, Policies, Policy, patterns_for},
     shovels::Direction,
 };
 use crate::{
     client::part,
-    output::items,
     terminal::{self, visible},
 };
 
@@ -34,12 +35,12 @@ struct Expiry<'a> {
 }
 
 impl<'a> Expiry<'a> {
-    fn all(kind: Kind, policies: &'a Policies, queues: &[&Value]) -> Vec<Self> {
+    fn all(kind: Kind, policies: &'a Policies, queues: &[&Queue]) -> Vec<Self> {
         let mut all = BTreeMap::new();
         for queue in queues {
             let Some(policy) = policies.applied(kind, queue) else { continue };
             if let Some(expires_ms) = policy.definition["expires"].as_u64().filter(|ms| *ms < EXPIRES_MS) {
-                let (vhost, name) = name(queue);
+                let (vhost, name) = queue.key();
                 let entry = all.entry((vhost.clone(), &policy.name));
                 entry.or_insert_with(|| Expiry { vhost, policy, expires_ms, queues: Vec::new() }).queues.push(name);
             }
@@ -53,12 +54,12 @@ impl Migration<'_> {
     /// Overrides RabbitMQ's policies that let these queues expire, and removes the overrides that are not needed.
     ///
     /// Returns the queues that can still expire there, each with its time in milliseconds.
-    pub(super) fn hold_old_queues(&self, old: &Value, queues: &[&Value]) -> Result<BTreeMap<Name, u64>> {
-        let policies = Policies::of(old);
-        let own_expiry = |queue: &&Value| Some((name(queue), queue["arguments"]["x-expires"].as_u64()?));
+    pub(super) fn hold_old_queues(&self, old: &Definitions, queues: &[&Queue]) -> Result<BTreeMap<Name, u64>> {
+        let policies = Policies::of(&old.raw);
+        let own_expiry = |queue: &&Queue| Some((queue.key(), queue.arguments["x-expires"].as_u64()?));
         let mut expiries: BTreeMap<_, _> = queues.iter().filter_map(own_expiry).collect();
         for kind in Kind::ALL {
-            let present = kind.items(old).filter(|item| self.includes(&item["vhost"])).map(name);
+            let present = kind.names(old).into_iter().filter(|(vhost, _)| self.includes(vhost));
             let mut stale: BTreeSet<_> = present.filter(|(_, name)| name.starts_with(HOLD)).collect();
             for Expiry { vhost, policy, expires_ms, queues } in Expiry::all(kind, &policies, queues) {
                 let mut refusal = None;
@@ -89,22 +90,22 @@ impl Migration<'_> {
 
     /// Returns the definitions that give a binding to each auto-delete exchange of the cluster that is being left. It
     /// would otherwise be deleted with the queue of its last consumer, while its publishers are still there.
-    pub(super) fn exchange_holds(&self, source: &Value) -> Value {
+    pub(super) fn exchange_holds(&self, source: &Definitions) -> Value {
         let mut exchanges = BTreeMap::new();
         let mut bindings = Vec::new();
-        for (vhost, exchange) in self.held_exchanges(source).into_iter().map(name) {
+        for Exchange { vhost, name: exchange, .. } in self.held_exchanges(source) {
             bindings.push(json!({
                 "vhost": vhost, "source": exchange, "destination": HOLD, "destination_type": "exchange",
                 "routing_key": HOLD, "arguments": {HOLD: true},
             }));
-            exchanges.insert(vhost.clone(), fanout(&vhost, HOLD));
+            exchanges.insert(vhost.clone(), fanout(vhost, HOLD));
         }
         json!({"exchanges": Vec::from_iter(exchanges.into_values()), "bindings": bindings})
     }
 
     /// Declares the destination's auto-delete exchanges again. After a change of direction they had holds too, and one
     /// without other bindings was deleted with its hold.
-    pub(super) fn restore_exchanges(&self, destination: &Value, direction: Direction) -> Result<()> {
+    pub(super) fn restore_exchanges(&self, destination: &Definitions, direction: Direction) -> Result<()> {
         let document = json!({"exchanges": self.held_exchanges(destination)});
         match direction {
             Direction::Forward => self.import_new("definitions", &document),
@@ -112,9 +113,9 @@ impl Migration<'_> {
         }
     }
 
-    fn held_exchanges<'a>(&self, definitions: &'a Value) -> Vec<&'a Value> {
-        let (all, policies) = (items(&definitions["exchanges"]).iter(), Policies::of(definitions));
-        all.filter(|one| self.includes(&one["vhost"]) && can_be_held(one, &policies)).collect()
+    fn held_exchanges<'a>(&self, definitions: &'a Definitions) -> Vec<&'a Exchange> {
+        let (all, policies) = (definitions.exchanges.iter(), Policies::of(&definitions.raw));
+        all.filter(|one| self.includes(&one.vhost) && can_be_held(one, &policies)).collect()
     }
 }
 
@@ -127,17 +128,17 @@ pub(super) fn fanout(vhost: &str, name: &str) -> Value {
 }
 
 /// Returns whether an exchange is auto-delete, and one more binding would not change where its messages go.
-pub(super) fn can_be_held(exchange: &Value, policies: &Policies) -> bool {
+pub(super) fn can_be_held(exchange: &Exchange, policies: &Policies) -> bool {
     let has_alternate = |settings: &Value| settings.get("alternate-exchange").is_some();
-    let is_neutral = match exchange["type"].as_str() {
-        Some("direct" | "topic" | "headers") => true,
-        Some("fanout") => {
-            !has_alternate(&exchange["arguments"])
+    let is_neutral = match exchange.kind.as_str() {
+        "direct" | "topic" | "headers" => true,
+        "fanout" => {
+            !has_alternate(&exchange.arguments)
                 && !policies.of_exchange(exchange).is_some_and(|policy| has_alternate(&policy.definition))
         }
         _ => false,
     };
-    is_neutral && exchange["auto_delete"] == true
+    is_neutral && exchange.auto_delete
 }
 
 /// Returns policies that name these queues, and keep the other keys of their policy.
@@ -158,7 +159,9 @@ mod tests {
     fn a_fanout_exchange_is_not_held_if_a_policy_gives_it_an_alternate_exchange() {
         let policy = json!({"vhost": "v", "pattern": "^a", "definition": {"alternate-exchange": "x"}});
         let policies = Policies::of(&json!({"policies": [policy]}));
-        let exchange = |name| json!({"vhost": "v", "name": name, "type": "fanout", "auto_delete": true});
+        let exchange = |name| {
+            serde_json::from_value(json!({"vhost": "v", "name": name, "type": "fanout", "auto_delete": true})).unwrap()
+        };
         assert_eq!(["a", "b"].map(|name| can_be_held(&exchange(name), &policies)), [false, true]);
     }
 }

@@ -6,7 +6,12 @@ use anyhow::{Context, Result, anyhow, ensure};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use super::{applicability, fifo::Fifo, header_bindings};
+use super::{
+    applicability,
+    documents::{Definitions, Queue, read},
+    fifo::Fifo,
+    header_bindings,
+};
 use crate::{
     address,
     client::{Client, Error, TIMEOUT, part},
@@ -39,7 +44,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "PATTERN")]
     pub(super) delay_queues: Option<String>,
     /// Move only this virtual host
-    #[arg(long)]
+    #[arg(long, short = 'p')]
     pub(super) vhost: Option<String>,
 }
 
@@ -115,10 +120,10 @@ impl Old {
     }
 
     /// Returns the definitions, so that they mean in this cluster what they mean there.
-    pub(super) fn definitions(&self) -> Result<Value> {
+    pub(super) fn definitions(&self) -> Result<Definitions> {
         let mut definitions = self.get("definitions")?;
         self.translate(&mut definitions);
-        Ok(definitions)
+        Definitions::of(definitions).context("--from")
     }
 
     /// Rewrites what this cluster would read differently. Returns the policies that it has replaced.
@@ -177,9 +182,13 @@ impl Old {
     }
 
     /// Lists the queues. Without its metrics collector, RabbitMQ counts their messages only on request.
-    pub(super) fn queues(&self) -> Result<Value> {
-        let totals = if self.overview["disable_stats"] == true { "&enable_queue_totals=true" } else { "" };
-        self.get(&format!("{}{totals}", super::status::QUEUES))
+    pub(super) fn queues(&self) -> Result<Vec<Queue>> {
+        let totals = if self.lacks_statistics() { "&enable_queue_totals=true" } else { "" };
+        read("list of queues of --from", &self.get(&format!("{}{totals}", super::status::QUEUES))?)
+    }
+
+    pub(super) fn lacks_statistics(&self) -> bool {
+        self.overview["disable_stats"] == true
     }
 
     /// Returns the addresses for the shovels. `in_use` are those of an earlier command.

@@ -7,18 +7,15 @@ use serde_json::{Value, json};
 
 use super::{
     Migration,
-    definitions::{Name, is_stream, name},
+    definitions::Name,
+    documents::{Queue, ShovelSettings, read},
     expiry::Expiring,
     old::Addresses,
-    policies::{Policies, queue_type},
+    policies::Policies,
     shovels::{Clients, Direction, PREFIX, Phase, prefixed},
     streams::Streams,
 };
-use crate::{
-    client::part,
-    output::{items, text},
-    terminal::visible,
-};
+use crate::{client::part, terminal::visible};
 
 /// Bounds the duplicates after a failure, and the memory of many shovels.
 const PREFETCH: u16 = 500;
@@ -41,28 +38,28 @@ pub(super) struct Setting {
 
 impl Setting {
     /// Returns whether a queue's messages are safer with the consumers of the source than without any at the destination.
-    fn defers(&self, target: &Value) -> bool {
+    fn defers(&self, target: &Queue) -> bool {
         let can_expire = self.phase == Phase::Back
-            && (self.old_expiries.contains_key(&name(target)) || target["arguments"].get("x-expires").is_some());
+            && (self.old_expiries.contains_key(&target.key()) || target.has_argument("x-expires"));
         self.clients == Clients::Remain && (can_expire || self.policies.has(target, "message-ttl"))
     }
 }
 
 impl Migration<'_> {
     /// Returns the parameter of the shovel for a queue or a stream, if it has one in this phase.
-    pub(super) fn shovel(&self, setting: &Setting, source: &Value, target: &Value) -> Result<Option<Value>> {
-        let key = name(source);
+    pub(super) fn shovel(&self, setting: &Setting, source: &Queue, target: &Queue) -> Result<Option<Value>> {
+        let key = source.key();
         let (vhost, queue) = &key;
         let direction = setting.phase.direction();
         if direction == Direction::Back && setting.delays.contains(&key) {
             return Ok(None);
         }
         let mut value = match setting.streams.settings(&key, direction) {
-            Some(settings) if is_stream(source) => settings,
+            Some(settings) if source.is_stream() => settings,
             _ => self.queue_settings(setting, source, target),
         };
         let mut addresses = &setting.addresses.stream;
-        if !uses_stream_protocol(&value) {
+        if !read::<ShovelSettings>("record of a stream", &value)?.uses_stream_protocol() {
             addresses = &setting.addresses.amqp;
             self.add_amqp_settings(&mut value, queue, direction);
         }
@@ -75,29 +72,29 @@ impl Migration<'_> {
             if direction == Direction::Back { ["src-uri", "dest-uri"] } else { ["dest-uri", "src-uri"] };
         value[local] = format!("amqp:///{}", part(vhost)).into();
         value[remote] = self.old.uris(vhost, addresses).into();
-        value["src-queue"] = source["name"].clone();
+        value["src-queue"] = source.name.clone().into();
         value["reconnect-delay"] = 2.into();
         Ok(Some(
             json!({"vhost": vhost, "component": "shovel", "name": prefixed(direction.prefix(), queue), "value": value}),
         ))
     }
 
-    fn queue_settings(&self, setting: &Setting, source: &Value, target: &Value) -> Value {
+    fn queue_settings(&self, setting: &Setting, source: &Queue, target: &Queue) -> Value {
         // The consumers that have not moved yet go first. Any type but `stream` spares the shovel a try with an offset.
         let mut value = json!({"src-consumer-args": {"x-priority": -1}, "src-queue-args": {"x-queue-type": "classic"}});
         let is_back = setting.phase == Phase::Back;
         let is_deferred = setting.defers(target) && !(is_back && self.has_older_nodes());
-        if setting.phase == Phase::OnDemand || is_deferred || setting.delays.contains(&name(target)) {
+        if setting.phase == Phase::OnDemand || is_deferred || setting.delays.contains(&target.key()) {
             value["src-on-demand"] = true.into();
         }
         if is_back && (is_deferred || setting.expiring.includes(target)) {
-            value["dest-keep-alive"] = target["name"].clone();
+            value["dest-keep-alive"] = target.name.clone().into();
         }
         if let Some(expires_ms) =
-            setting.old_expiries.get(&name(source)).filter(|_| !is_back && !self.has_older_nodes())
+            setting.old_expiries.get(&source.key()).filter(|_| !is_back && !self.has_older_nodes())
         {
             value["src-expires"] = (*expires_ms).into();
-            if queue_type(source) == "quorum" {
+            if source.queue_type() == "quorum" {
                 value["src-queue-args"]["x-queue-type"] = "quorum".into();
             }
         }
@@ -105,7 +102,7 @@ impl Migration<'_> {
             if let Some(limit) = setting.policies.limit(target, key).filter(|_| !self.has_older_nodes()) {
                 value[format!("dest-{key}")] = limit.into();
                 if is_back {
-                    value["dest-keep-alive"] = target["name"].clone();
+                    value["dest-keep-alive"] = target.name.clone().into();
                 }
             }
         }
@@ -136,13 +133,4 @@ pub(super) fn probe() -> Value {
     });
     let shovel = json!({"vhost": "/", "component": "shovel", "name": PREFIX, "value": value});
     json!({"vhosts": [{"name": "/"}], "parameters": [shovel]})
-}
-
-pub(super) fn uses_stream_protocol(shovel: &Value) -> bool {
-    shovel["src-protocol"] == "stream" || shovel["dest-protocol"] == "stream"
-}
-
-/// Only a shovel's remote end has a list of URIs.
-pub(super) fn remote_uris(shovel: &Value) -> Vec<String> {
-    [&shovel["src-uri"], &shovel["dest-uri"]].into_iter().flat_map(items).map(text).collect()
 }

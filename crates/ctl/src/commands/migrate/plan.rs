@@ -10,11 +10,13 @@ use serde_json::{Value, json};
 
 use super::{
     Migration,
-    definitions::{self, Name, is_stream, name},
-    differences, header_bindings, holds,
+    definitions::{self, Name},
+    differences,
+    documents::{Definitions, Queue, read},
+    header_bindings, holds,
     policies::Policies,
     shovels::Direction,
-    status::{CONNECTIONS, QUEUES, ROWS_MAX},
+    status::{CONNECTIONS, Client, QUEUES, ROWS_MAX},
 };
 use crate::{
     output::{self, Format, columns, items, text},
@@ -44,23 +46,23 @@ impl Findings {
 impl Migration<'_> {
     pub(super) fn plan(&self, format: Format) -> Result<String> {
         let (mut old, mut findings) = (self.old.get("definitions")?, Findings::default());
-        for policy in self.old.translate(&mut old).iter().filter(|policy| self.includes(&policy["vhost"])) {
+        for policy in self.old.translate(&mut old).iter().filter(|policy| self.includes(&text(&policy["vhost"]))) {
             findings.add(
                 "RabbitMQ skips it for queue types that lack one of its keys: each other type gets a copy of its own",
                 described(policy["component"].as_str().unwrap_or("policy"), policy),
             );
         }
-        let new = self.new.clone().without_warnings().get("definitions")?;
-        let wanted = self.wanted(&old, &new);
-        let missing = super::copied::to_copy(Direction::Forward, &wanted, &new, &new);
-        self.check_definitions(&wanted, &missing, &new, &mut findings)?;
+        let (old, new) = (Definitions::of(old)?, self.new_definitions()?);
+        let wanted = self.wanted(&old, &new)?;
+        let missing = super::copied::to_copy(Direction::Forward, &wanted.raw, &new.raw, &new);
+        self.check_definitions(&wanted.raw, &missing, &new.raw, &mut findings)?;
         check_exchanges(&wanted, &mut findings);
         let moved = self.check_queues(&old, &new, &missing, &mut findings)?;
-        let clients = self.clients(&self.old.get(CONNECTIONS)?);
+        let clients = self.clients(&self.old.get(CONNECTIONS)?)?;
 
         check_listeners(&self.old.overview, &self.new.get("overview")?, &mut findings);
-        let [messages, bytes] =
-            ["messages", "message_bytes"].map(|field| moved.iter().filter_map(|queue| queue[field].as_u64()).sum());
+        let messages: u64 = moved.iter().filter_map(|queue| queue.messages).sum();
+        let bytes: u64 = moved.iter().filter_map(|queue| queue.message_bytes).sum();
         let nodes = self.new.get("nodes")?;
         check_disks(&nodes, bytes, &mut findings);
         self.check_limits(&moved, &clients, items(&nodes).len(), &mut findings)?;
@@ -148,29 +150,38 @@ impl Migration<'_> {
     }
 
     /// Returns the queues and streams that would be moved.
-    fn check_queues(&self, old: &Value, new: &Value, missing: &Value, findings: &mut Findings) -> Result<Vec<Value>> {
+    fn check_queues(
+        &self,
+        old: &Definitions,
+        new: &Definitions,
+        missing: &Value,
+        findings: &mut Findings,
+    ) -> Result<Vec<Queue>> {
         let merged = ["policies", "parameters"]
-            .map(|section| (section, [items(&new[section]), items(&missing[section])].concat()));
+            .map(|section| (section, [items(&new.raw[section]), items(&missing[section])].concat()));
         let policies = Policies::of(&Value::from_iter(merged));
         let streams = self.streams(old, new, self.has_stream_protocol(&self.addresses(new)))?;
         let delays = self.delay_queues(Direction::Forward, old)?;
-        let filled: BTreeSet<Name> =
-            items(&self.new.get(QUEUES)?).iter().filter(|one| one["messages"].as_u64() > Some(0)).map(name).collect();
+        let here: Vec<Queue> = read("list of queues", &self.new.get(QUEUES)?)?;
+        let filled: BTreeSet<Name> = here.iter().filter(|one| one.messages > Some(0)).map(Queue::key).collect();
         let mut moved = Vec::new();
-        for queue in items(&self.old.queues()?).iter().filter(|queue| self.includes(&queue["vhost"])) {
+        for queue in self.old.queues()?.iter().filter(|queue| self.includes(&queue.vhost)) {
             let mut add = |remark: &str| {
-                findings.add(remark, described(if is_stream(queue) { "stream" } else { "queue" }, queue))
+                findings.add(
+                    remark,
+                    in_vhost(if queue.is_stream() { "stream" } else { "queue" }, &queue.name, &queue.vhost),
+                )
             };
             if let Some(why) = definitions::why_left(queue, &self.skipped) {
                 add(&format!("Not moved: {why}"));
                 continue;
             }
             moved.push(queue.clone());
-            let name = name(queue);
+            let name = queue.key();
             if self.old.fifo().includes(queue) && (self.order_keys.is_none() || self.has_older_nodes()) {
                 add("Will be ordered by priority, unless this cluster's upgrade is finished first");
             }
-            if !is_stream(queue) {
+            if !queue.is_stream() {
                 differences::of_queue(queue, &policies, self.old.fifo(), delays.contains(&name))
                     .into_iter()
                     .for_each(add);
@@ -185,18 +196,19 @@ impl Migration<'_> {
     }
 
     /// Compares what the shovels need with RabbitMQ's limits for virtual hosts and for the migration's user.
-    fn check_limits(&self, moved: &[Value], clients: &[Value], nodes: usize, findings: &mut Findings) -> Result<()> {
+    fn check_limits(&self, moved: &[Queue], clients: &[Client], nodes: usize, findings: &mut Findings) -> Result<()> {
         let mut by_vhost: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for queue in moved {
-            by_vhost.entry(text(&queue["vhost"])).or_default().push(queue);
+            by_vhost.entry(queue.vhost.clone()).or_default().push(queue);
         }
-        let connections = |queues: &Vec<&Value>| {
-            let streams = queues.iter().filter(|queue| is_stream(queue)).count();
+        let connections = |queues: &Vec<&Queue>| {
+            let streams = queues.iter().filter(|queue| queue.is_stream()).count();
             queues.len().min(nodes + streams + queues.len() / SHOVELS_PER_CONNECTION)
         };
         let mut check = |limits: &Value, owner: &str, key: &str, needed: usize| {
             let Some(limit) = limits["value"][key].as_u64() else { return };
-            let used = clients.iter().filter(|client| client[owner] == limits[owner]).count();
+            let owners = clients.iter().map(|client| if owner == "vhost" { &client.vhost } else { &client.user });
+            let used = owners.filter(|name| name.as_deref() == limits[owner].as_str()).count();
             if u64::try_from(used + needed).is_ok_and(|sum| sum >= limit) {
                 findings.add(
                     format!("Raise {key} on RabbitMQ: the shovels would leave no room for clients"),
@@ -217,27 +229,27 @@ impl Migration<'_> {
     }
 }
 
-fn check_exchanges(wanted: &Value, findings: &mut Findings) {
-    for (vhost, name) in header_bindings::uncertain(wanted) {
+fn check_exchanges(wanted: &Definitions, findings: &mut Findings) {
+    for (vhost, name) in header_bindings::uncertain(&wanted.raw) {
         findings.add(
             "Has bindings with values that are not texts, whose types are not exported. A copy may match other \
              messages, and its client may be unable to unbind it: let the clients bind again",
-            described("exchange", &json!({"vhost": vhost, "name": name})),
+            in_vhost("exchange", &name, &vhost),
         );
     }
-    let policies = Policies::of(wanted);
-    for exchange in items(&wanted["exchanges"]) {
-        let mut add = |remark| findings.add(remark, described("exchange", exchange));
-        match exchange["type"].as_str() {
-            Some("x-delayed-message" | "x-recent-history") => {
+    let policies = Policies::of(&wanted.raw);
+    for exchange in &wanted.exchanges {
+        let mut add = |remark| findings.add(remark, in_vhost("exchange", &exchange.name, &exchange.vhost));
+        match exchange.kind.as_str() {
+            "x-delayed-message" | "x-recent-history" => {
                 add("Not moved: messages that are still inside the exchange at `finish`")
             }
-            Some("x-consistent-hash" | "x-modulus-hash") => {
+            "x-consistent-hash" | "x-modulus-hash" => {
                 add("Maps keys to other queues in this cluster: if order matters, drain its queues first")
             }
             _ => {}
         }
-        if exchange["auto_delete"] == true && !holds::can_be_held(exchange, &policies) {
+        if exchange.auto_delete && !holds::can_be_held(exchange, &policies) {
             add("Is deleted on RabbitMQ with its last binding: move its publishers together with its consumers");
         }
     }
@@ -277,9 +289,11 @@ fn check_listeners(old: &Value, new: &Value, findings: &mut Findings) {
 
 fn described(kind: &str, item: &Value) -> String {
     let name = text(item.get("name").unwrap_or_else(|| &item["user"]));
-    item["vhost"]
-        .as_str()
-        .map_or_else(|| format!("{kind} '{name}'"), |vhost| format!("{kind} '{name}' in vhost '{vhost}'"))
+    item["vhost"].as_str().map_or_else(|| format!("{kind} '{name}'"), |vhost| in_vhost(kind, &name, vhost))
+}
+
+fn in_vhost(kind: &str, name: &str, vhost: &str) -> String {
+    format!("{kind} '{name}' in vhost '{vhost}'")
 }
 
 #[cfg(test)]

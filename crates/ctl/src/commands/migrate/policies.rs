@@ -2,10 +2,15 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use api_documents::Exchange;
 use patterns::Expression;
 use serde_json::{Value, json};
 
-use super::shovels::PREFIX;
+use super::{
+    definitions::Name,
+    documents::{Definitions, Parameter, Queue},
+    shovels::PREFIX,
+};
 use crate::output::{items, text};
 
 /// A pattern has at most 4,096 bytes, and an escaped name at most 510.
@@ -52,6 +57,19 @@ impl Kind {
         items(&definitions[self.section()]).iter().filter(move |item| self.includes(item))
     }
 
+    /// Returns the names of the policies of this kind.
+    pub(super) fn names(self, definitions: &Definitions) -> Vec<Name> {
+        match self {
+            Kind::Regular => definitions.policies.iter().map(|one| (one.vhost.clone(), one.name.clone())).collect(),
+            Kind::Operator => definitions
+                .parameters
+                .iter()
+                .filter(|one| one.component == "operator_policy")
+                .map(Parameter::key)
+                .collect(),
+        }
+    }
+
     /// Returns whether an item of its section is a policy.
     pub(super) fn includes(self, item: &Value) -> bool {
         self == Kind::Regular || item["component"] == "operator_policy"
@@ -90,23 +108,22 @@ impl Policies {
         Policies(policies)
     }
 
-    pub(super) fn applied(&self, kind: Kind, queue: &Value) -> Option<&Policy> {
-        let own = match queue_type(queue) {
+    pub(super) fn applied(&self, kind: Kind, queue: &Queue) -> Option<&Policy> {
+        let own = match queue.queue_type() {
             "stream" => "streams",
             "quorum" => "quorum_queues",
             _ => "classic_queues",
         };
-        self.best(kind, queue, &["all", "queues", own])
+        self.best(kind, &queue.vhost, &queue.name, &["all", "queues", own])
     }
 
-    pub(super) fn of_exchange(&self, exchange: &Value) -> Option<&Policy> {
-        self.best(Kind::Regular, exchange, &["all", "exchanges"])
+    pub(super) fn of_exchange(&self, exchange: &Exchange) -> Option<&Policy> {
+        self.best(Kind::Regular, &exchange.vhost, &exchange.name, &["all", "exchanges"])
     }
 
     /// Of policies with the same priority, this cluster applies the first by name.
-    fn best(&self, kind: Kind, object: &Value, targets: &[&str]) -> Option<&Policy> {
-        let name = object["name"].as_str()?;
-        let candidates = self.0.get(object["vhost"].as_str()?)?.iter();
+    fn best(&self, kind: Kind, vhost: &str, name: &str, targets: &[&str]) -> Option<&Policy> {
+        let candidates = self.0.get(vhost)?.iter();
         candidates
             .filter(|policy| policy.kind == kind && targets.contains(&&*policy.apply_to))
             .filter(|policy| policy.pattern.matches(name.as_bytes()))
@@ -114,23 +131,19 @@ impl Policies {
     }
 
     /// Returns the values that a queue's arguments and policies have for a key.
-    pub(super) fn values<'a>(&'a self, queue: &'a Value, key: &'a str) -> impl Iterator<Item = &'a Value> {
+    pub(super) fn values<'a>(&'a self, queue: &'a Queue, key: &'a str) -> impl Iterator<Item = &'a Value> {
         let of_policies = Kind::ALL.into_iter().filter_map(move |kind| self.applied(kind, queue)?.definition.get(key));
-        queue["arguments"].get(format!("x-{key}")).into_iter().chain(of_policies)
+        queue.arguments.get(format!("x-{key}")).into_iter().chain(of_policies)
     }
 
-    pub(super) fn has(&self, queue: &Value, key: &str) -> bool {
+    pub(super) fn has(&self, queue: &Queue, key: &str) -> bool {
         self.values(queue, key).next().is_some()
     }
 
     /// Returns a limit, of which the lowest value applies.
-    pub(super) fn limit(&self, queue: &Value, key: &str) -> Option<u64> {
+    pub(super) fn limit(&self, queue: &Queue, key: &str) -> Option<u64> {
         self.values(queue, key).filter_map(Value::as_u64).min()
     }
-}
-
-pub(super) fn queue_type(queue: &Value) -> &str {
-    queue["arguments"]["x-queue-type"].as_str().or_else(|| queue["type"].as_str()).unwrap_or("classic")
 }
 
 /// Returns patterns that together match exactly these names.
@@ -174,7 +187,7 @@ mod tests {
         let operator = Kind::Operator.item("v", "o", json!([["pattern", "^o"], ["definition", [["max-length", 5]]]]));
         let policies = Policies::of(&json!({"policies": [policy(1, 9), policy(0, 1)], "parameters": [operator]}));
         for (name, own, expected) in [("q", 20, 9), ("o", 20, 5), ("o", 2, 2)] {
-            let queue = json!({"vhost": "v", "name": name, "arguments": {"x-max-length": own}});
+            let queue = Queue::example(name, "classic", json!({"x-max-length": own}));
             assert_eq!(policies.limit(&queue, "max-length"), Some(expected));
         }
     }

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use serde_json::json;
 
-use super::{copied::record_prefix, shovels::Direction};
-use crate::{
-    client::Client,
-    output::{items, text},
+use super::{
+    copied::record_prefix,
+    documents::{GlobalParameter, Link, read},
 };
+use crate::client::Client;
 
 /// Records that a migration was begun for one virtual host. `finish` deletes the record with the others.
 pub(super) fn record(client: &Client, vhost: Option<&str>) -> Result<()> {
@@ -21,15 +21,20 @@ pub(super) fn record(client: &Client, vhost: Option<&str>) -> Result<()> {
 
 /// Returns the virtual hosts that are being migrated, if each was begun with `--vhost`, and otherwise none.
 pub(super) fn begun_singly(client: &Client) -> Result<BTreeSet<String>> {
-    let links = client.get("quorate/links?columns=vhost,kind,name,state")?;
-    let running = items(&links).iter().filter(|link| Direction::of(link).is_some() && link["state"] != "stopped");
-    let mut vhosts: BTreeSet<String> = running.map(|link| text(&link["vhost"])).collect();
-    let parameters = client.get("global-parameters")?;
-    let names: BTreeSet<String> = items(&parameters).iter().map(|one| text(&one["name"])).collect();
+    let mut vhosts: BTreeSet<String> = running_links(client)?.into_iter().map(|link| link.vhost).collect();
+    let parameters: Vec<GlobalParameter> = read("list of global parameters", &client.get("global-parameters")?)?;
+    let names: BTreeSet<String> = parameters.into_iter().map(|one| one.name).collect();
     if !vhosts.iter().all(|vhost| names.contains(&parameter(vhost))) {
         vhosts.clear();
     }
     Ok(vhosts)
+}
+
+/// Returns the links of all migrations that are not stopped.
+pub(super) fn running_links(client: &Client) -> Result<Vec<Link>> {
+    let mut links: Vec<Link> = read("list of links", &client.get("quorate/links?columns=vhost,kind,name,state")?)?;
+    links.retain(|link| link.direction().is_some() && !link.is_stopped());
+    Ok(links)
 }
 
 fn parameter(vhost: &str) -> String {

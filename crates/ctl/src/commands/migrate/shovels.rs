@@ -9,15 +9,16 @@ use sha2::{Digest, Sha256};
 use super::{
     Migration,
     definitions::{Name, by_name, name},
+    documents::{Definitions, Link, Queue, Shovel},
     expiry::Expiring,
     in_parallel,
     old::Addresses,
-    parameter::{Setting, remote_uris, uses_stream_protocol},
+    parameter::Setting,
     policies::Policies,
+    scope,
 };
 use crate::{
     client::part,
-    output::{items, text},
     terminal::{self, visible},
 };
 
@@ -69,9 +70,8 @@ impl Direction {
     }
 
     /// Returns the direction of a parameter or a link that belongs to a migration.
-    pub(super) fn of(item: &Value) -> Option<Self> {
-        let name = item["name"].as_str().filter(|_| item["component"] == "shovel" || item["kind"] == "shovel")?;
-        Direction::ALL.into_iter().find(|direction| name.starts_with(direction.prefix()))
+    pub(super) fn of(component: &str, name: &str) -> Option<Self> {
+        Direction::ALL.into_iter().find(|direction| component == "shovel" && name.starts_with(direction.prefix()))
     }
 }
 
@@ -84,9 +84,9 @@ impl Phase {
 impl Migration<'_> {
     /// Returns the direction of the migration that is running.
     pub(super) fn direction(&self) -> Result<Direction> {
-        let links = self.new.get("quorate/links?columns=vhost,kind,name,state")?;
-        let running = items(&links).iter().filter(|link| self.includes(&link["vhost"]) && link["state"] != "stopped");
-        match Vec::from_iter(running.filter_map(Direction::of).collect::<BTreeSet<_>>())[..] {
+        let links = scope::running_links(self.new)?;
+        let running = links.iter().filter(|link| self.includes(&link.vhost));
+        match Vec::from_iter(running.filter_map(Link::direction).collect::<BTreeSet<_>>())[..] {
             [direction] => Ok(direction),
             [] => bail!("no migration is running: `quorate ctl migrate start` begins one"),
             _ => bail!("virtual hosts are being moved in both directions: name one with --vhost"),
@@ -97,23 +97,23 @@ impl Migration<'_> {
     pub(super) fn sync(&self, phase: Phase, clients: Clients) -> Result<Synced> {
         self.skipped.store(self.new)?;
         let (old, new) = self.definitions()?;
-        let mut present: BTreeMap<Name, &Value> =
-            self.shovels(&new).map(|shovel| (name(shovel), &shovel["value"])).collect();
+        let mut present: BTreeMap<Name, &Shovel> =
+            self.shovels(&new).map(|shovel| (shovel.key.clone(), shovel)).collect();
         if present.is_empty() {
             self.old.report_guess();
         }
         let addresses = self.addresses(&new);
         let mut streams = self.streams(&old, &new, self.has_stream_protocol(&addresses))?;
-        let links = self.new.get("quorate/links")?;
+        let links = self.links()?;
         // A shovel that gets another address forgets its offset.
-        if present.iter().any(|((vhost, _), value)| {
-            !uses_stream_protocol(value) && remote_uris(value) != self.old.uris(vhost, &addresses.amqp)
+        if present.iter().any(|((vhost, _), Shovel { settings, .. })| {
+            !settings.uses_stream_protocol() && settings.remote_uris() != self.old.uris(vhost, &addresses.amqp)
         }) {
             streams.advance(&links);
         }
         // This comes before the missing streams are declared, since nothing shows afterwards that they were missing.
-        for (shovel, value) in present.clone() {
-            if value["dest-mark"].is_string() && streams.is_fresh(&(shovel.0.clone(), text(&value["src-queue"]))) {
+        for (shovel, Shovel { settings, .. }) in present.clone() {
+            if settings.dest_mark.is_some() && streams.is_fresh(&(shovel.0.clone(), settings.src_queue.clone())) {
                 self.delete_shovel(&shovel)?;
                 present.remove(&shovel);
             }
@@ -122,55 +122,55 @@ impl Migration<'_> {
         let expiring = Expiring::of([&old, &new]);
         let source = if phase == Phase::Back { &new } else { &old };
         let delays = self.delay_queues(phase.direction(), source)?;
-        let moved = Vec::from_iter(items(&source["queues"]).iter().filter(|queue| self.moves(queue)));
+        let moved = Vec::from_iter(source.queues.iter().filter(|queue| self.moves(queue)));
         let old_expiries = self.hold_old_queues(&old, &moved)?;
         let (queues, destination) = match phase.direction() {
-            Direction::Forward => {
-                (self.copy_forward(&old, &new, &expiring)?, self.new.clone().without_warnings().get("definitions")?)
-            }
-            Direction::Back => (self.copy_back(&new, &old, &expiring)?, old.clone()),
+            Direction::Forward => (self.copy_forward(&old, &new, &expiring)?, &self.new_definitions()?),
+            Direction::Back => (self.copy_back(&new, &old, &expiring)?, &old),
         };
-        let declared = by_name(&destination["queues"]);
+        let declared = by_name(&destination.queues);
         let mut expired = self.report_deleted(&links, source, phase.direction());
         expired.retain(|key| {
             let shovel = present.get(&(key.0.clone(), prefixed(phase.direction().prefix(), &key.1)));
-            shovel.is_some_and(|value| value["src-expires"].is_u64())
-                || declared.get(key).is_some_and(|queue| queue["arguments"].get("x-expires").is_some())
+            shovel.is_some_and(|shovel| shovel.settings.src_expires.is_some())
+                || declared.get(key).is_some_and(|queue| queue.has_argument("x-expires"))
         });
         // Their shovels, which are the only sign of them, are deleted next.
         self.record_expired(&expired)?;
-        let policies = Policies::of(&destination);
+        let policies = Policies::of(&destination.raw);
         let setting = Setting { phase, clients, addresses, streams, expiring, old_expiries, delays, policies };
         // A queue that the destination had before keeps its own arguments.
         let mut wanted = BTreeMap::new();
         for queue in &queues {
-            let target = declared.get(&name(queue)).copied().unwrap_or(queue);
+            let target = declared.get(&queue.key()).copied().unwrap_or(queue);
             wanted.extend(self.shovel(&setting, queue, target)?.map(|shovel| (name(&shovel), shovel)));
         }
         let has_changed = self.replace_shovels(&present, wanted, &links, phase.direction())?;
-        Ok(Synced { queues: queues.iter().map(name).collect(), delays: setting.delays, has_changed })
+        Ok(Synced { queues: queues.iter().map(Queue::key).collect(), delays: setting.delays, has_changed })
     }
 
     /// Returns whether a shovel was added, changed or started.
     fn replace_shovels(
         &self,
-        present: &BTreeMap<Name, &Value>,
+        present: &BTreeMap<Name, &Shovel>,
         mut wanted: BTreeMap<Name, Value>,
-        links: &Value,
+        links: &[Link],
         direction: Direction,
     ) -> Result<bool> {
         let unwanted: Vec<_> = present.keys().filter(|name| !wanted.contains_key(name)).collect();
         in_parallel(&unwanted, |shovel| {
             let (vhost, name) = shovel;
             // A stream's shovel keeps its offset, in case the direction changes again.
-            if present[shovel]["dest-mark"].is_string() && !name.starts_with(direction.prefix()) {
+            if present[shovel].settings.dest_mark.is_some() && !name.starts_with(direction.prefix()) {
                 self.new.post_for(&format!("quorate/links/shovel/{}/{}/stop", part(vhost), part(name)), &json!({}))?;
                 return Ok(());
             }
             self.delete_shovel(shovel)
         })?;
-        let stopped: BTreeSet<_> = items(links).iter().filter(|link| link["state"] == "stopped").map(name).collect();
-        wanted.retain(|name, shovel| stopped.contains(name) || present.get(name) != Some(&&shovel["value"]));
+        let stopped: BTreeSet<_> = links.iter().filter(|link| link.is_stopped()).map(Link::key).collect();
+        wanted.retain(|name, shovel| {
+            stopped.contains(name) || present.get(name).is_none_or(|there| there.value != shovel["value"])
+        });
         let mut changed: Vec<_> = wanted.into_values().collect();
         // Those that keep a queue from expiring must not wait for thousands of others.
         changed.sort_by_key(|shovel| shovel["value"]["dest-keep-alive"].is_null());
@@ -181,13 +181,11 @@ impl Migration<'_> {
     }
 
     /// Warns of the queues that have a shovel but are missing from the source, and returns them.
-    pub(super) fn report_deleted(&self, links: &Value, source: &Value, direction: Direction) -> BTreeSet<Name> {
+    pub(super) fn report_deleted(&self, links: &[Link], source: &Definitions, direction: Direction) -> BTreeSet<Name> {
         let mut deleted = BTreeSet::new();
-        let queues = by_name(&source["queues"]);
-        for link in
-            items(links).iter().filter(|link| self.includes(&link["vhost"]) && Direction::of(link) == Some(direction))
-        {
-            let name = (text(&link["vhost"]), text(&link["source"]["queue"]));
+        let queues = by_name(&source.queues);
+        let own = links.iter().filter(|link| self.includes(&link.vhost) && link.direction() == Some(direction));
+        for name in own.filter_map(Link::queue) {
             if !queues.contains_key(&name) {
                 warn_of_deleted(&name);
                 deleted.insert(name);
@@ -196,12 +194,12 @@ impl Migration<'_> {
         deleted
     }
 
-    pub(super) fn addresses(&self, new: &Value) -> Addresses {
+    pub(super) fn addresses(&self, new: &Definitions) -> Addresses {
         let mut in_use = Addresses::default();
-        for value in self.shovels(new).map(|shovel| &shovel["value"]) {
-            let list = if uses_stream_protocol(value) { &mut in_use.stream } else { &mut in_use.amqp };
+        for Shovel { settings, .. } in self.shovels(new) {
+            let list = if settings.uses_stream_protocol() { &mut in_use.stream } else { &mut in_use.amqp };
             if list.is_empty() {
-                *list = remote_uris(value);
+                *list = settings.remote_uris();
             }
         }
         self.old.addresses(in_use)
@@ -215,10 +213,8 @@ impl Migration<'_> {
         self.delete(&format!("parameters/shovel/{}/{}", part(vhost), part(name)))
     }
 
-    pub(super) fn shovels<'a>(&self, definitions: &'a Value) -> impl Iterator<Item = &'a Value> {
-        items(&definitions["parameters"])
-            .iter()
-            .filter(|item| self.includes(&item["vhost"]) && Direction::of(item).is_some())
+    pub(super) fn shovels<'a>(&self, definitions: &'a Definitions) -> impl Iterator<Item = &'a Shovel> {
+        definitions.shovels.iter().filter(|shovel| self.includes(&shovel.key.0))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use patterns::Expression;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::copied::record_prefix;
 use crate::{
@@ -47,7 +47,7 @@ impl Skipped {
         Ok(())
     }
 
-    pub(super) fn includes(&self, queue: &Value) -> bool {
-        self.patterns.iter().any(|pattern| pattern.matches(text(&queue["name"]).as_bytes()))
+    pub(super) fn includes(&self, queue: &str) -> bool {
+        self.patterns.iter().any(|pattern| pattern.matches(queue.as_bytes()))
     }
 }

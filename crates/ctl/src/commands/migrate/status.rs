@@ -6,20 +6,25 @@ use std::{
 };
 
 use anyhow::Result;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
     Migration,
-    definitions::{Name, by_name, is_stream, name},
+    definitions::{Name, by_name},
+    documents::{Connection, Link, Queue, read},
     shovels::{Direction, warn_of_deleted},
 };
 use crate::{
-    output::{self, Format, columns, items, text},
+    output::{self, Format, columns, text},
     terminal::visible,
 };
 
 pub(super) const QUEUES: &str = "queues?columns=vhost,name,type,exclusive,auto_delete,arguments,messages,message_bytes,consumers,message_stats.deliver_get";
 pub(super) const CONNECTIONS: &str = "connections?columns=vhost,name,user,protocol,client_properties";
+const NO_SHOVEL: &str =
+    "it is new and has no shovel yet; `migrate start`, `back` or `finish` adds one, up to links.count_max";
+const NO_DESTINATION: &str = "it does not exist in the other cluster; declare it there, or delete it";
 const BAR_WIDTH: u64 = 20;
 /// The most rows of a table. The other formats have all.
 pub(super) const ROWS_MAX: usize = 30;
@@ -27,11 +32,49 @@ pub(super) const ROWS_MAX: usize = 30;
 pub(super) struct Status {
     direction: Direction,
     /// Those with a problem come first, then those with the most messages left.
-    pub(super) queues: Vec<Value>,
+    pub(super) queues: Vec<Row>,
     /// The queues that are not moved and have messages.
     pub(super) left_out: Vec<Value>,
     /// The connections to the cluster that is being left, without those of the migration.
-    clients: Vec<Value>,
+    clients: Vec<Client>,
+}
+
+/// The progress of one queue or stream.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Row {
+    pub(super) vhost: String,
+    pub(super) queue: String,
+    pub(super) progress: Option<String>,
+    /// The messages of a queue, or the offset in a stream.
+    pub(super) moved: u64,
+    pub(super) left: u64,
+    pub(super) consumers_at_source: Option<u64>,
+    pub(super) consumers_at_destination: Option<u64>,
+    /// The messages that its shovel has moved since it last started.
+    pub(super) forwarded: u64,
+    pub(super) at_destination: Option<u64>,
+    pub(super) delivered_at_destination: Option<u64>,
+    pub(super) state: Option<String>,
+    pub(super) problem: Option<String>,
+    pub(super) drained: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_delay: bool,
+    #[serde(skip)]
+    pub(super) is_stream: bool,
+    /// `forwarded`, with the earlier runs of the shovel that this command has seen.
+    #[serde(skip)]
+    pub(super) total: u64,
+}
+
+/// A connection that is not the migration's.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub(super) struct Client {
+    pub(super) vhost: Option<String>,
+    pub(super) user: Option<String>,
+    protocol: Value,
+    connection: Option<String>,
+    #[serde(rename = "client")]
+    given_name: String,
 }
 
 impl Migration<'_> {
@@ -40,13 +83,13 @@ impl Migration<'_> {
         let (old, new) = self.definitions()?;
         self.expired(&new).iter().for_each(warn_of_deleted);
         let source = if direction == Direction::Back { new } else { old };
-        self.report_deleted(&self.new.get("quorate/links")?, &source, direction);
+        self.report_deleted(&self.links()?, &source, direction);
         self.status_of(direction, &self.delay_queues(direction, &source)?)
     }
 
     /// Lists the queues of the source and of the destination.
-    pub(super) fn queue_lists(&self, direction: Direction) -> Result<[Value; 2]> {
-        let mut lists = [self.old.queues()?, self.new.get(QUEUES)?];
+    pub(super) fn queue_lists(&self, direction: Direction) -> Result<[Vec<Queue>; 2]> {
+        let mut lists = [self.old.queues()?, read("list of queues", &self.new.get(QUEUES)?)?];
         if direction == Direction::Back {
             lists.reverse();
         }
@@ -55,71 +98,69 @@ impl Migration<'_> {
 
     pub(super) fn status_of(&self, direction: Direction, delays: &BTreeSet<Name>) -> Result<Status> {
         // The shovels are asked first, so that the destination has had what they report.
-        let links = self.new.get("quorate/links")?;
+        let links = self.links()?;
         let [sources, destinations] = self.queue_lists(direction)?;
         let destinations = by_name(&destinations);
         let connections = match direction {
             Direction::Forward => self.old.get(CONNECTIONS)?,
             Direction::Back => self.new.get(CONNECTIONS)?,
         };
-        let links = items(&links).iter().filter(|link| Direction::of(link) == Some(direction));
-        let links: BTreeMap<Name, &Value> =
-            links.map(|link| ((text(&link["vhost"]), text(&link["source"]["queue"])), link)).collect();
+        let links = links.iter().filter(|link| link.direction() == Some(direction));
+        let links: BTreeMap<Name, &Link> = links.filter_map(|link| Some((link.queue()?, link))).collect();
         let mut queues = Vec::new();
         let mut left_out = Vec::new();
-        for source in items(&sources).iter().filter(|queue| self.includes(&queue["vhost"])) {
-            let name = name(source);
+        for source in sources.iter().filter(|queue| self.includes(&queue.vhost)) {
+            let name = source.key();
             let (destination, link) = (destinations.get(&name).copied(), links.get(&name).copied());
             if delays.contains(&name) {
                 queues.push(delay_row(source, destination, link));
             } else if self.moves(source) {
                 queues.push(row(source, destination, link));
-            } else if source["messages"].as_u64() > Some(0) {
-                left_out
-                    .push(json!({"vhost": source["vhost"], "name": source["name"], "messages": source["messages"]}));
+            } else if source.messages > Some(0) {
+                left_out.push(json!({"vhost": source.vhost, "name": source.name, "messages": source.messages}));
             }
         }
-        queues.sort_by_key(|row| (row["problem"].is_null(), Reverse(row["left"].as_u64())));
-        let mut clients = self.clients(&connections);
-        if direction == Direction::Forward && self.old.overview["disable_stats"] == true {
+        queues.sort_by_key(|row| (row.problem.is_none(), Reverse(row.left)));
+        let mut clients = self.clients(&connections)?;
+        if direction == Direction::Forward && self.old.lacks_statistics() {
             discount_shovels(&mut clients, own_connections(links.values().copied()), &self.old.user);
         }
         Ok(Status { direction, queues, left_out, clients })
     }
 
-    pub(super) fn clients(&self, connections: &Value) -> Vec<Value> {
-        let row = |connection: &Value| {
-            let client = text(&connection["client_properties"]["connection_name"]);
-            let is_own = (client.starts_with("Shovels of ") && connection["user"] == *self.old.user)
-                || Direction::ALL.iter().any(|direction| client.starts_with(&format!("Shovel {}", direction.prefix())));
-            let [vhost, user, protocol, name] = ["vhost", "user", "protocol", "name"].map(|field| &connection[field]);
-            (!is_own).then(
-                || json!({"vhost": vhost, "user": user, "protocol": protocol, "connection": name, "client": client}),
-            )
+    pub(super) fn clients(&self, connections: &Value) -> Result<Vec<Client>> {
+        let client = |Connection { name, vhost, user, protocol, client_properties }| {
+            let given_name = text(&client_properties["connection_name"]);
+            let is_own = (given_name.starts_with("Shovels of ") && user.as_ref() == Some(&self.old.user))
+                || Direction::ALL
+                    .iter()
+                    .any(|direction| given_name.starts_with(&format!("Shovel {}", direction.prefix())));
+            let is_included = self.includes(vhost.as_deref().unwrap_or_default());
+            (is_included && !is_own).then_some(Client { vhost, user, protocol, connection: name, given_name })
         };
-        items(connections).iter().filter(|connection| self.includes(&connection["vhost"])).filter_map(row).collect()
+        Ok(read::<Vec<Connection>>("list of connections", connections)?.into_iter().filter_map(client).collect())
     }
 }
 
 /// Returns the number of connections that shovels have to each virtual host.
-fn own_connections<'a>(links: impl Iterator<Item = &'a Value>) -> BTreeMap<String, usize> {
+fn own_connections<'a>(links: impl Iterator<Item = &'a Link>) -> BTreeMap<String, usize> {
     let mut connections: BTreeMap<_, usize> = BTreeMap::new();
     let mut shared = BTreeSet::new();
     for link in links {
-        let has_another = match link["shared_connection"].as_u64() {
+        let has_another = match link.shared_connection {
             Some(id) => shared.insert(id),
-            None => link["state"] == "running" || link["state"] == "blocked",
+            None => link.state == "running" || link.state == "blocked",
         };
-        *connections.entry(text(&link["vhost"])).or_default() += usize::from(has_another);
+        *connections.entry(link.vhost.clone()).or_default() += usize::from(has_another);
     }
     connections
 }
 
 /// Removes as many connections of the migration's user as its shovels have. Without its metrics collector, RabbitMQ does
 /// not list the names that tell them from clients.
-fn discount_shovels(clients: &mut Vec<Value>, mut shovels: BTreeMap<String, usize>, user: &str) {
-    clients.retain(|client| match shovels.get_mut(&text(&client["vhost"])) {
-        Some(count) if *count > 0 && client["user"] == user => {
+fn discount_shovels(clients: &mut Vec<Client>, mut shovels: BTreeMap<String, usize>, user: &str) {
+    clients.retain(|client| match client.vhost.as_ref().and_then(|vhost| shovels.get_mut(vhost)) {
+        Some(count) if *count > 0 && client.user.as_deref() == Some(user) => {
             *count -= 1;
             false
         }
@@ -128,40 +169,66 @@ fn discount_shovels(clients: &mut Vec<Value>, mut shovels: BTreeMap<String, usiz
 }
 
 /// A delay queue empties itself, so its shovel does not consume, or it has none.
-fn delay_row(source: &Value, destination: Option<&Value>, link: Option<&Value>) -> Value {
-    let mut row = row(source, destination, Some(link.unwrap_or(&Value::Null)));
-    row["drained"] = (source["messages"] == 0 && row["left"] == 0).into();
-    row["is_delay"] = true.into();
-    row
+fn delay_row(source: &Queue, destination: Option<&Queue>, link: Option<&Link>) -> Row {
+    let row = row(source, destination, link);
+    let problem =
+        if link.is_some() { row.problem.clone() } else { destination.is_none().then(|| NO_DESTINATION.to_owned()) };
+    Row { problem, drained: source.messages == Some(0) && row.left == 0, is_delay: true, ..row }
 }
 
-fn row(source: &Value, destination: Option<&Value>, link: Option<&Value>) -> Value {
+fn row(source: &Queue, destination: Option<&Queue>, link: Option<&Link>) -> Row {
     let problem = match (destination, link) {
-        (_, None) => json!(
-            "it is new and has no shovel yet; `migrate start`, `back` or `finish` adds one, up to links.count_max"
-        ),
-        (None, _) => json!("it does not exist in the other cluster; declare it there, or delete it"),
-        (_, Some(link)) => link["reason"].clone(),
+        (_, None) => Some(NO_SHOVEL.to_owned()),
+        (None, _) => Some(NO_DESTINATION.to_owned()),
+        (_, Some(link)) => link.reason.clone(),
     };
-    let (link, number) = (link.unwrap_or(&Value::Null), |value: &Value| value.as_u64().unwrap_or(0));
+    let (is_stream, messages) = (source.is_stream(), source.messages.unwrap_or(0));
+    let [forwarded, copied, backlog] =
+        link.map_or([0; 3], |link| [link.forwarded, link.next_offset.unwrap_or(0), link.backlog.unwrap_or(0)]);
     // The stream protocol shows every offset, so its copy has to reach the source's own count.
-    let is_behind =
-        link["source"]["protocol"] == "stream" && number(&link["next_offset"]) < number(&source["messages"]);
-    let is_drained = link["drained"] == true && !is_behind;
-    let destination = destination.unwrap_or(&Value::Null);
-    let delivered = if is_stream(source) { &Value::Null } else { &destination["message_stats"]["deliver_get"] };
-    let (moved, left) = match (is_stream(source), number(&link["next_offset"])) {
-        (true, copied) => (copied, if is_drained { 0 } else { number(&source["messages"]).saturating_sub(copied) }),
+    let is_behind = |link: &Link| link.source.as_ref().is_some_and(|end| end.protocol == "stream") && copied < messages;
+    let is_drained = link.is_some_and(|link| link.drained && !is_behind(link));
+    let (moved, left) = if is_stream {
+        (copied, if is_drained { 0 } else { messages.saturating_sub(copied) })
+    } else {
         // The statistics also count the messages that other consumers hold.
-        (false, _) => (number(&link["forwarded"]), number(&source["messages"]).max(number(&link["backlog"]))),
+        (forwarded, messages.max(backlog))
     };
-    json!({
-        "vhost": source["vhost"], "queue": source["name"], "progress": link.is_object().then(|| bar(moved, left)), "moved": moved, "left": left,
-        "consumers_at_source": source["consumers"], "consumers_at_destination": destination["consumers"],
-        "forwarded": number(&link["forwarded"]), "at_destination": destination["messages"], "delivered_at_destination": delivered,
-        "state": link["state"], "problem": problem,
-        "drained": is_drained && left == 0 && (is_stream(source) || source["messages"].is_u64()),
-    })
+    Row {
+        vhost: source.vhost.clone(),
+        queue: source.name.clone(),
+        progress: link.map(|_| bar(moved, left)),
+        moved,
+        left,
+        consumers_at_source: source.consumers,
+        consumers_at_destination: destination.and_then(|queue| queue.consumers),
+        forwarded,
+        at_destination: destination.and_then(|queue| queue.messages),
+        delivered_at_destination: destination.and_then(|queue| queue.delivered).filter(|_| !is_stream),
+        state: link.map(|link| link.state.clone()),
+        problem,
+        drained: is_drained && left == 0 && (is_stream || source.messages.is_some()),
+        is_delay: false,
+        is_stream,
+        total: forwarded,
+    }
+}
+
+impl Row {
+    pub(super) fn key(&self) -> Name {
+        (self.vhost.clone(), self.queue.clone())
+    }
+
+    pub(super) fn is_in(&self, state: &str) -> bool {
+        self.state.as_deref() == Some(state)
+    }
+
+    pub(super) fn set_total(&mut self, total: u64) {
+        self.total = total;
+        if !self.is_stream {
+            self.moved = total;
+        }
+    }
 }
 
 fn bar(moved: u64, left: u64) -> String {
@@ -172,7 +239,7 @@ fn bar(moved: u64, left: u64) -> String {
 
 impl Status {
     pub(super) fn is_starting(&self) -> bool {
-        self.queues.iter().any(|row| row["state"] == "starting")
+        self.queues.iter().any(|row| row.is_in("starting"))
     }
 
     pub(super) fn has_clients(&self) -> bool {
@@ -181,23 +248,24 @@ impl Status {
 
     /// Leaves out all other queues.
     pub(super) fn restricted_to(mut self, queues: &BTreeSet<Name>) -> Self {
-        self.queues.retain(|row| queues.contains(&(text(&row["vhost"]), text(&row["queue"]))));
+        self.queues.retain(|row| queues.contains(&row.key()));
         self
     }
 
     /// Describes the queues whose messages cannot be moved now, if there are any.
     pub(super) fn trouble(&self) -> Option<String> {
-        self.describe(|row| !row["problem"].is_null() && row["state"] != "blocked")
+        self.describe(|row| row.problem.is_some() && !row.is_in("blocked"))
     }
 
     pub(super) fn has_problem(&self, words: &str) -> bool {
-        self.queues.iter().any(|row| text(&row["problem"]).contains(words))
+        self.queues.iter().flat_map(|row| &row.problem).any(|problem| problem.contains(words))
     }
 
-    fn describe(&self, is_troubled: fn(&&Value) -> bool) -> Option<String> {
+    fn describe(&self, is_troubled: fn(&&Row) -> bool) -> Option<String> {
         let mut troubled = self.queues.iter().filter(is_troubled);
-        let [queue, vhost, problem] =
-            troubled.next().map(|row| ["queue", "vhost", "problem"].map(|field| visible(&text(&row[field]))))?;
+        let [queue, vhost, problem] = troubled
+            .next()
+            .map(|row| [&*row.queue, &row.vhost, row.problem.as_deref().unwrap_or_default()].map(visible))?;
         let others = match troubled.count() {
             0 => String::new(),
             count => format!(" (and {count} more)"),
@@ -207,22 +275,20 @@ impl Status {
 
     /// Returns what keeps the migration from being finished.
     pub(super) fn obstacle(&self, ignores_clients: bool) -> Option<String> {
-        let (clients, undrained) =
-            (self.clients.len(), self.queues.iter().filter(|row| row["drained"] != true).count());
+        let (clients, undrained) = (self.clients.len(), self.queues.iter().filter(|row| !row.drained).count());
         let clients = (clients > 0 && !ignores_clients)
             .then(|| format!("clients are still connected to {} ({clients})", self.source()));
-        let delaying = self.queues.iter().filter(|row| row["is_delay"] == true && row["drained"] != true).count();
+        let delaying = self.queues.iter().filter(|row| row.is_delay && !row.drained).count();
         let delaying = (delaying > 0).then(|| format!("delay queues have messages that are not due ({delaying})"));
         self.trouble()
             .or(clients)
-            .or_else(|| self.describe(|row| row["state"] == "blocked"))
+            .or_else(|| self.describe(|row| row.is_in("blocked")))
             .or(delaying)
             .or_else(|| (undrained > 0).then(|| format!("queues are not yet known to be empty ({undrained})")))
     }
 
     pub(super) fn total(&self) -> String {
-        let [moved, left] =
-            ["moved", "left"].map(|field| self.queues.iter().filter_map(|row| row[field].as_u64()).sum());
+        let (moved, left) = self.queues.iter().fold((0, 0), |(moved, left), row| (moved + row.moved, left + row.left));
         format!("{}  {moved} moved, {left} left", bar(moved, left))
     }
 
@@ -238,15 +304,16 @@ impl Status {
             "state",
             "problem",
         ];
+        let (queues, clients) = (json!(self.queues), json!(self.clients));
         match format {
             Format::Json => {
                 let direction = if self.direction == Direction::Back { "back" } else { "forward" };
-                format!("{:#}\n", json!({"direction": direction, "queues": self.queues, "clients": self.clients}))
+                format!("{:#}\n", json!({"direction": direction, "queues": queues, "clients": clients}))
             }
-            Format::Csv | Format::Tabs => output::list(&self.queues, &columns(&paths), format),
+            Format::Csv | Format::Tabs => output::list(output::items(&queues), &columns(&paths), format),
             Format::Table => {
-                let (source, total, queues) = (self.source(), self.total(), table(&self.queues, &paths));
-                let clients = table(&self.clients, &["vhost", "user", "protocol", "connection", "client"]);
+                let (source, total, queues) = (self.source(), self.total(), table(output::items(&queues), &paths));
+                let clients = table(output::items(&clients), &["vhost", "user", "protocol", "connection", "client"]);
                 format!(
                     "From {source}: {total}\n{queues}Clients still connected to {source}: {}\n{clients}",
                     self.clients.len()
@@ -275,10 +342,19 @@ mod tests {
 
     #[test]
     fn without_statistics_only_the_connections_that_shovels_share_are_the_migrations() {
-        let client = |(vhost, user)| json!({"vhost": vhost, "user": user});
+        let client = |(vhost, user): (&str, &str)| Client {
+            vhost: Some(vhost.into()),
+            user: Some(user.into()),
+            ..Client::default()
+        };
         let mut clients = [("a", "admin"), ("a", "app"), ("a", "admin"), ("b", "admin")].map(client).to_vec();
         let expected = clients[1..].to_vec();
-        let link = |(state, id)| json!({"vhost": "a", "state": state, "shared_connection": id});
+        let link = |(state, id): (&str, _)| Link {
+            vhost: "a".into(),
+            state: state.into(),
+            shared_connection: id,
+            ..Link::default()
+        };
         let links = [("running", Some(1)), ("running", Some(1)), ("failed", None)].map(link);
         discount_shovels(&mut clients, own_connections(links.iter()), "admin");
         assert_eq!(clients, expected);
@@ -288,18 +364,25 @@ mod tests {
 
     #[test]
     fn a_migration_ends_only_when_both_clusters_agree_that_nothing_is_left() {
-        let (empty, drained) = (json!({"messages": 0}), json!({"state": "running", "drained": true}));
-        let may_end = |source: &Value, destination, link, clients| {
+        let queue = |kind, messages| Queue { messages: Some(messages), ..Queue::example("q", kind, json!({})) };
+        let (empty, drained) = (queue("classic", 0), Link { drained: true, ..Link::default() });
+        let busy = Link::default();
+        let may_end = |source: &Queue, destination, link, clients| {
             let queues = vec![row(source, destination, link)];
-            Status { direction: Direction::Forward, queues, left_out: Vec::new(), clients: vec![json!({}); clients] }
-                .obstacle(false)
-                .is_none()
+            Status {
+                direction: Direction::Forward,
+                queues,
+                left_out: Vec::new(),
+                clients: vec![Client::default(); clients],
+            }
+            .obstacle(false)
+            .is_none()
         };
         assert!(may_end(&empty, Some(&empty), Some(&drained), 0));
-        assert!(may_end(&json!({"type": "stream", "messages": 5}), Some(&empty), Some(&drained), 0));
-        assert!(!may_end(&json!({"messages": 1}), Some(&empty), Some(&drained), 0));
+        assert!(may_end(&queue("stream", 5), Some(&empty), Some(&drained), 0));
+        assert!(!may_end(&queue("classic", 1), Some(&empty), Some(&drained), 0));
         assert!(!may_end(&empty, Some(&empty), Some(&drained), 1));
-        assert!(!may_end(&empty, Some(&empty), Some(&empty), 0));
+        assert!(!may_end(&empty, Some(&empty), Some(&busy), 0));
         assert!(!may_end(&empty, None, Some(&drained), 0) && !may_end(&empty, Some(&empty), None, 0));
     }
 

@@ -13,10 +13,11 @@ use serde_json::{Value, json};
 
 use super::{
     Migration,
-    definitions::{Name, by_name, is_stream, name},
+    definitions::{Name, by_name},
+    documents::{Definitions, Link, Queue},
     shovels::{CLUSTER_ID, Direction, PREFIX, prefixed},
 };
-use crate::output::{items, text};
+use crate::output::text;
 
 pub(super) struct Streams {
     /// The parameter of each stream.
@@ -28,25 +29,22 @@ pub(super) struct Streams {
 impl Migration<'_> {
     /// Returns the records for the streams in the definitions of both clusters. A copy keeps the protocol with which it
     /// has begun, since each has its own way to recognise copied messages.
-    pub(super) fn streams(&self, old: &Value, new: &Value, has_stream_protocol: bool) -> Result<Streams> {
+    pub(super) fn streams(&self, old: &Definitions, new: &Definitions, has_stream_protocol: bool) -> Result<Streams> {
         let [there, here] = [old, new].map(|definitions| -> BTreeSet<Name> {
-            let queues = items(&definitions["queues"]).iter();
-            queues.filter(|queue| is_stream(queue) && self.moves(queue)).map(name).collect()
+            let queues = definitions.queues.iter();
+            queues.filter(|queue| queue.is_stream() && self.moves(queue)).map(Queue::key).collect()
         });
         // The other cluster may have a queue of the stream's name, which must not get the same copies again.
-        let declared = [old, new].map(|definitions| by_name(&definitions["queues"]));
+        let declared = [old, new].map(|definitions| by_name(&definitions.queues));
         let cluster = text(&self.old.get(CLUSTER_ID)?["value"]);
-        let stored: BTreeMap<_, _> =
-            items(&new["global_parameters"]).iter().map(|record| (text(&record["name"]), record)).collect();
+        let stored: BTreeMap<_, _> = new.global_parameters.iter().map(|record| (&record.name, &record.value)).collect();
         let mark = format!("{:x}", UNIX_EPOCH.elapsed()?.as_millis());
         let mut streams = Streams { records: BTreeMap::new(), fresh: BTreeSet::new() };
         for stream in there.union(&here) {
             let key = prefixed(PREFIX, &json!([stream.0, stream.1, cluster]).to_string());
             let record = match stored.get(&key) {
-                Some(&record)
-                    if record["value"].is_object() && declared.iter().all(|queues| queues.contains_key(stream)) =>
-                {
-                    record.clone()
+                Some(&value) if value.is_object() && declared.iter().all(|queues| queues.contains_key(stream)) => {
+                    json!({"name": key, "value": value})
                 }
                 _ => {
                     streams.fresh.insert(stream.clone());
@@ -69,12 +67,12 @@ impl Streams {
     }
 
     /// Takes the offsets that the migration's shovels have reached.
-    pub(super) fn advance(&mut self, links: &Value) {
-        for link in items(links).iter().filter(|link| link["next_offset"].is_u64()) {
-            let stream = (text(&link["vhost"]), text(&link["source"]["queue"]));
+    pub(super) fn advance(&mut self, links: &[Link]) {
+        for link in links {
+            let (Some(stream), Some(offset)) = (link.queue(), link.next_offset) else { continue };
             let record = self.records.get_mut(&stream).filter(|_| !self.fresh.contains(&stream));
-            if let (Some(record), Some(direction)) = (record, Direction::of(link)) {
-                record["value"][words(direction)[0]] = link["next_offset"].clone();
+            if let (Some(record), Some(direction)) = (record, link.direction()) {
+                record["value"][words(direction)[0]] = offset.into();
             }
         }
     }
