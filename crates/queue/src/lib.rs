@@ -33,6 +33,7 @@ mod moves;
 mod number;
 mod outcome;
 mod producers;
+mod progress;
 mod queue;
 mod receipts;
 mod references;
@@ -70,6 +71,7 @@ pub use outcome::{
     CancelReason, Cancelled, ChunkReply, ChunkResult, DeadLetter, DeadLetters, DeathReason, Delivered, Delivery,
     EndReason, Got, Outcome, Peeked, QueueEnded, Refusal, Reply, SlotRange,
 };
+pub use progress::{OwnedGroup, Progress, Unacked};
 pub use queue::Place;
 pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;

@@ -161,6 +161,16 @@ pub trait Groups: Send + Sync + 'static {
         None
     }
 
+    /// Returns the [state of a queue's deliveries](queue::Machine::progress) in this node's replica of a group.
+    fn queue_progress(&self, _group: GroupId, _queue: QueueId) -> Option<queue::Progress> {
+        None
+    }
+
+    /// Returns whether this node's replica is known to lack a message's body, and looks for a copy.
+    fn is_unreadable(&self, _group: GroupId, _message: MessageRef) -> bool {
+        false
+    }
+
     /// Reads a message's record from this node's replica, with the rest of its log entry; `None` when it is consumed or
     /// unreadable.
     fn read_message(&self, _group: GroupId, _message: MessageRef) -> BoxFuture<Option<Bytes>> {

@@ -40,10 +40,15 @@ impl Consumer {
 
     /// When the consumer will have held its oldest message for too long.
     pub(super) fn timeout_at(&self) -> Timestamp {
-        let (Some(times), Some(timeout_ms)) = (&self.times, self.options.timeout_ms) else { return NEVER };
+        let Some(timeout_ms) = self.options.timeout_ms else { return NEVER };
         let Some(oldest) = self.held.first().filter(|_| self.attached) else { return NEVER };
-        let since = times.marks.range(..times.marks.partition_point(|(seq, _)| *seq <= oldest)).next_back();
-        since.map_or(NEVER, |(_, at)| at.plus_ms(timeout_ms.max(1)))
+        self.delivered_at(oldest).map_or(NEVER, |at| at.plus_ms(timeout_ms.max(1)))
+    }
+
+    /// When a held message was delivered; `None` if the consumer has no timeout.
+    pub(crate) fn delivered_at(&self, seq: u64) -> Option<Timestamp> {
+        let marks = &self.times.as_ref()?.marks;
+        marks.range(..marks.partition_point(|(first, _)| *first <= seq)).next_back().map(|(_, at)| *at)
     }
 
     fn listed_at(&self) -> Timestamp {

@@ -150,6 +150,18 @@ impl DeliveryIndex {
         }
     }
 
+    /// Returns the ordered group of a message that the group's owner holds.
+    pub(crate) fn owned_group_of(&self, position: u64) -> Option<u64> {
+        self.not_ready.get(&position).filter(|state| state.is_owned)?;
+        Some(self.labelled(position)?.group)
+    }
+
+    /// Counts the waiting messages of an ordered group, up to `most`.
+    pub(crate) fn waiting_in(&self, group: u64, most: usize) -> usize {
+        let head = self.group_backlogs.get(&group).and_then(|backlog| backlog.head);
+        head.into_iter().chain(self.behind_heads.with_first(group).map(|row| row.message)).take(most).count()
+    }
+
     /// Counts a delivery to the owner of an ordered group.
     pub(super) fn acquire(&mut self, group: u64, consumer: u64) {
         let competitor_owns = self

@@ -57,7 +57,7 @@ impl Delayed {
     }
 
     /// Returns the messages that were returned without a due time.
-    pub(super) fn withheld(&self) -> impl Iterator<Item = Taken> + '_ {
+    pub(crate) fn withheld(&self) -> impl Iterator<Item = Taken> + '_ {
         let undue = self.parked.iter_from(NEVER.0).map(|row| from_row(row).1);
         undue.filter(|message| message.position != TAIL)
     }

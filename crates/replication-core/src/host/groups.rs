@@ -189,6 +189,15 @@ impl Groups for Host {
         self.read_replica(group, |machine| machine.head_message(queue))
     }
 
+    fn queue_progress(&self, group: GroupId, queue: QueueId) -> Option<queue::Progress> {
+        self.read_replica(group, |machine| machine.progress(queue))
+    }
+
+    fn is_unreadable(&self, group: GroupId, message: MessageRef) -> bool {
+        let group = self.shards.read().get(&group).cloned();
+        group.is_some_and(|group| group.bodies.known_fault(message.index).is_some())
+    }
+
     fn read_message(&self, group: GroupId, message: MessageRef) -> BoxFuture<Option<Bytes>> {
         self.read_record(group, message)
     }

@@ -49,6 +49,8 @@ impl Groups for Replication {
         fn stored_bytes(group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)>;
         fn head_arrival(group: GroupId, queue: QueueId) -> Option<Timestamp>;
         fn head_message(group: GroupId, queue: QueueId) -> Option<MessageRef>;
+        fn queue_progress(group: GroupId, queue: QueueId) -> Option<queue::Progress>;
+        fn is_unreadable(group: GroupId, message: MessageRef) -> bool;
         fn read_message(group: GroupId, message: MessageRef) -> BoxFuture<Option<Bytes>>;
         fn backlog_of_pollers(group: GroupId, queue: QueueId, within: Duration) -> Option<u64>;
         fn backlog_of_consumers(group: GroupId, queue: QueueId) -> Option<u64>;
