@@ -2,6 +2,7 @@
 
 mod cursor;
 mod found;
+mod held;
 pub(super) mod holder;
 mod search;
 mod transfer;

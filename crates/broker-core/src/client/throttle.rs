@@ -243,6 +243,7 @@ impl Client {
         }
         self.is_blocked = reason.is_some();
         self.throttle.reason.clone_from(&reason);
+        self.listing.note_block(reason.clone());
 
         self.emit(reason.map_or(ClientEvent::Unblocked, ClientEvent::Blocked));
     }

@@ -46,6 +46,8 @@ pub struct Client {
     has_published: AtomicBool,
     is_held_back: AtomicBool,
     is_blocked: AtomicBool,
+    /// Boxed, since few connections are ever blocked.
+    block_reason: Mutex<Option<Box<ShortStr>>>,
     pub(crate) holdings: Arc<crate::holdings::Holdings>,
     received: Direction,
     sent: Direction,
@@ -201,6 +203,11 @@ impl Client {
         }
     }
 
+    /// Returns the alarm or the quota that blocks it, in the words that the client was told.
+    pub fn block_reason(&self) -> Option<ShortStr> {
+        self.block_reason.lock().as_deref().cloned()
+    }
+
     /// Returns what has come from the client.
     pub fn received(&self) -> Traffic {
         self.received.traffic()
@@ -304,6 +311,7 @@ impl Client {
             is_over: AtomicBool::new(false),
             has_published: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
+            block_reason: Mutex::default(),
             holdings: Arc::default(),
             is_held_back: AtomicBool::new(false),
             received: Direction::default(),
@@ -350,6 +358,11 @@ impl Client {
         self.is_blocked.store(is_blocked, Relaxed);
         self.has_published.store(has_published, Relaxed);
         self.is_held_back.store(is_held_back, Relaxed);
+    }
+
+    /// Notes why it is blocked, or that it is not.
+    pub(crate) fn note_block(&self, reason: Option<ShortStr>) {
+        *self.block_reason.lock() = reason.map(Box::new);
     }
 
     /// Counts bytes that have come and gone.

@@ -34,13 +34,18 @@ pub(crate) fn selector_of(Lookup { column, values }: Lookup) -> queue::Selector 
 
 /// Returns the group of a message; zero if its key is missing or empty.
 pub(crate) fn group_of(key: GroupKey<'_>, stored: &Stored) -> u64 {
+    group_name(key, stored).map_or(0, |name| hash(Sha256::new(), &name).max(1))
+}
+
+/// Returns the name of a message's group, if it has one.
+pub(crate) fn group_name(key: GroupKey<'_>, stored: &Stored) -> Option<Bytes> {
     let name = match key {
         GroupKey::GroupId => stored.view().group_id().as_ref().and_then(bytes_of),
         GroupKey::Header(name) => stored.view().header(name).as_ref().and_then(bytes_of),
         GroupKey::RoutingKey => Some(stored.message.routing_key.bytes()),
         GroupKey::Sender => Some(Bytes::copy_from_slice(Sender::of(&stored.stamp).user)),
     };
-    name.filter(|name| !name.is_empty()).map_or(0, |name| hash(Sha256::new(), &name).max(1))
+    name.filter(|name| !name.is_empty())
 }
 
 /// An integer equals its decimal text, since clients and protocols choose different types for it.

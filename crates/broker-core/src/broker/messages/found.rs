@@ -40,6 +40,11 @@ impl FoundMessage {
         Some(Origin::of(&self.stored)?.queue)
     }
 
+    /// Returns the queue that its `x-death` header names, whoever has written that: a migration, a restore, or any publisher.
+    pub fn claimed_origin(&self) -> Option<ShortStr> {
+        Some(Origin::claimed_by(&self.stored)?.queue)
+    }
+
     /// Returns it in AMQP 0-9-1, as a consumer of that queue gets it.
     pub fn into_amqp091(self, queue: &ShortStr) -> Stamped {
         self.stored.into_amqp091(queue)
@@ -49,9 +54,10 @@ impl FoundMessage {
 impl Origin {
     /// A history that a publisher has written does not count: it could send the message into any queue of the operator.
     pub(super) fn of(stored: &Stored) -> Option<Self> {
-        if !stored.is_dead_letter {
-            return None;
-        }
+        stored.is_dead_letter.then(|| Self::claimed_by(stored))?
+    }
+
+    fn claimed_by(stored: &Stored) -> Option<Self> {
         let FieldValue::Array(deaths) = stored.view().header(b"x-death")? else { return None };
         let FieldValue::Table(last) = deaths.first()? else { return None };
         let FieldValue::Array(keys) = last.get("routing-keys")? else { return None };
@@ -78,7 +84,7 @@ impl Broker {
         self.act_on_found(messages, Action::Move(to)).await
     }
 
-    /// Moves such messages to their [origin](FoundMessage::origin), with the exchange and routing key that they had there
+    /// Moves such messages to their [origin](FoundMessage::claimed_origin), with the exchange and routing key that they had there
     /// and without a delivery count.
     pub async fn return_found(&self, messages: &[FoundMessage], origin: QueueId) -> Moved {
         self.act_on_found(messages, Action::Return(origin)).await
@@ -117,7 +123,7 @@ impl Broker {
 
 /// The history stays, so that it counts the next death too.
 fn revive(Held { stored, .. }: &mut Held) -> Result<(), ClientError> {
-    let Some(origin) = Origin::of(stored) else { return Ok(()) };
+    let Some(origin) = Origin::claimed_by(stored) else { return Ok(()) };
     stored.message.exchange = origin.exchange;
     stored.message.routing_key = origin.routing_key;
     stored.edit_headers([("x-delivery-count", None)]).map_err(|_| unrepaired())
