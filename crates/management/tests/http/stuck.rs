@@ -155,7 +155,8 @@ async fn dead_letters_return_to_the_origins_that_can_take_them() {
         site.reject_all(queue).await;
     }
     site.ok("DELETE /api/queues/%2F/gone", Value::Null).await;
-    site.publish("dead", "forged", json!({"x-death": [{"queue": "once", "exchange": "", "routing-keys": ["k"]}]}))
+    declare(&site.server, "other", json!({})).await;
+    site.publish("dead", "forged", json!({"x-death": [{"queue": "other", "exchange": "", "routing-keys": ["k"]}]}))
         .await;
     assert_eq!(site.change("return", json!({"dry_run": true})).await, 4);
 
@@ -172,6 +173,28 @@ async fn dead_letters_return_to_the_origins_that_can_take_them() {
     let returned = &take(&site.server, "once", 9, "ack_requeue_false").await[0];
     assert_eq!(returned["routing_key"], "once");
     assert_eq!(returned["properties"]["headers"]["x-delivery-count"], Value::Null);
+}
+
+#[tokio::test]
+async fn only_an_administrator_returns_dead_letters_that_were_published() {
+    let site = Site::start().await;
+    site.declare_origin("direct", json!({})).await;
+    for (queue, exchange) in [("bound", "amq.fanout"), ("unbound", "amq.topic")] {
+        declare(&site.server, queue, json!({"x-dead-letter-exchange": exchange})).await;
+    }
+    site.ok("POST /api/bindings/%2F/e/amq.fanout/q/dead", json!({})).await;
+    for queue in ["direct", "bound", "unbound"] {
+        let death = json!({"queue": queue, "exchange": "", "routing-keys": ["k"]});
+        site.publish("dead", queue, json!({"x-death": [death]})).await;
+    }
+    site.ok("PUT /api/users/u", json!({"password": "pw", "tags": "management"})).await;
+    site.ok("PUT /api/permissions/%2F/u", json!({"configure": ".*", "write": ".*", "read": ".*"})).await;
+    assert_eq!(ask(&site.server, Some(("u", "pw")), &route("return"), "{}").await.0, 200);
+    assert_eq!(site.payloads("dead").await.len(), 3);
+
+    assert_eq!(site.change("return", json!({})).await, 2);
+    assert_eq!(site.payloads("dead").await, ["unbound"]);
+    assert_eq!(take(&site.server, "bound", 9, "ack_requeue_false").await[0]["routing_key"], "k");
 }
 
 #[tokio::test]

@@ -158,7 +158,7 @@ impl<'a> Run<'a> {
             Action::Return => {
                 let mut by_origin = BTreeMap::<ShortStr, Vec<FoundMessage>>::new();
                 for message in messages {
-                    match message.origin() {
+                    match self.scan.origin_of(app, &message) {
                         Some(origin) => by_origin.entry(origin.compact()).or_default().push(message),
                         None => self.note(None, Some("not a dead letter"), 1),
                     }

@@ -7,6 +7,7 @@ use axum::{
     http::StatusCode,
 };
 use broker_core::{FoundMessage, QueueUse, Search, SearchCursor};
+use metadata::{Destination, Machine, senders};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::Instant;
@@ -41,6 +42,8 @@ pub(super) struct Scan {
     pub(super) cursor: Option<SearchCursor>,
     pub(super) examined: u64,
     search: Search,
+    /// Set for an administrator, who may return the dead letters that another broker or a restore has written.
+    accepts_claims: bool,
     /// The number of matches that are still wanted.
     wanted: usize,
     pages: usize,
@@ -64,13 +67,23 @@ impl Scan {
         let search = app.broker.search(queue, selector).map_err(refused)?;
         let invalid = || Failure::bad_request("the cursor or id does not belong to this queue: search again");
         let cursor = cursor.map(|text| SearchCursor::parse(text, queue).ok_or_else(invalid)).transpose()?;
-        Ok(Scan { queue, cursor, examined: 0, search, wanted, pages: 0, began: Instant::now() })
+        let accepts_claims = caller.administrates().is_ok();
+        Ok(Scan { queue, cursor, examined: 0, search, accepts_claims, wanted, pages: 0, began: Instant::now() })
     }
 
     /// Returns whether this request examines another page.
     pub(super) fn continues(&self) -> bool {
         let has_budget = self.wanted > 0 && self.pages < PAGES_MAX && self.began.elapsed() < TIME_SLICE;
         self.pages == 0 || (self.cursor.is_some() && has_budget)
+    }
+
+    /// Returns the queue to which a message can be returned. Any publisher can write an `x-death` header, so one that this
+    /// cluster has not written only counts if the queue that it names does send its dead letters here.
+    pub(super) fn origin_of(&self, app: &App, message: &FoundMessage) -> Option<ShortStr> {
+        message.origin().or_else(|| {
+            let claimed = self.accepts_claims.then(|| message.claimed_origin())??;
+            may_have_died_in(&app.broker.read_metadata(), self.queue, &claimed)?.then_some(claimed)
+        })
     }
 
     /// Returns the matches of the next page.
@@ -82,6 +95,22 @@ impl Scan {
         self.cursor = page.next;
         Ok(page.messages)
     }
+}
+
+/// Returns whether `origin` dead-letters straight into a queue. One that requires a verified sender takes no such claim.
+fn may_have_died_in(machine: &Machine, queue: QueueId, origin: &ShortStr) -> Option<bool> {
+    let queue = machine.queue_by_id(queue)?;
+    let origin = machine.queue(queue.vhost.as_bytes(), origin.as_bytes())?;
+    if machine.applied_to_queue(origin).is_some_and(|policies| policies.value(senders::REQUIRED).is_some()) {
+        return Some(false);
+    }
+    let settings = machine.effective_queue(origin);
+    let exchange = settings.dead_letter_exchange?;
+    if exchange.is_empty() {
+        return Some(settings.dead_letter_routing_key? == queue.name);
+    }
+    let destination = Destination::Queue(queue.id);
+    Some(machine.bindings_between(queue.vhost.as_bytes(), &exchange, &destination).next().is_some())
 }
 
 pub(super) async fn list(
@@ -96,7 +125,7 @@ pub(super) async fn list(
     while scan.continues() && text.len() < SMALL_ANSWER_BYTES {
         for message in scan.next_page(&app).await.map_err(refused)? {
             let cursor = message.cursor;
-            let origin = message.origin().map(|queue| queue.to_string());
+            let origin = scan.origin_of(&app, &message).map(|queue| queue.to_string());
             let mut view = record(&message.into_amqp091(&names[1]), asked.truncate.unwrap_or(SEEN_BODY));
             view["id"] = json!(cursor.to_string());
             view["origin"] = json!(origin);
