@@ -25,6 +25,7 @@ const IDLE_AFTER: u64 = 2 * TICK_S;
 struct Draft {
     queue: QueueId,
     group: GroupId,
+    created_at: Timestamp,
     is_stream: bool,
     /// Neither a stream nor the state of MQTT has them.
     has_fates: bool,
@@ -132,6 +133,7 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &metadata::Queue)
     Draft {
         queue: queue.id,
         group: queue.group,
+        created_at: queue.created_at,
         is_stream: queue.is_stream(),
         has_fates: !queue.is_stream() && !queue.is_state(),
         view,
@@ -189,7 +191,7 @@ fn statistics(app: &App, draft: &Draft, levels: &Levels) -> QueueStatistics {
         consumer_capacity: utilisation,
         head_message_timestamp: levels.head_timestamp.filter(|_| levels.ready + levels.unacked > 0),
         head_message_age: levels.head_age(),
-        idle_since: idle_since(app, draft.queue),
+        idle_since: idle_since(app, draft),
         ..QueueStatistics::default()
     };
     // What is replicated is on disk, whatever the message says; the rest is in one node's memory alone.
@@ -205,10 +207,11 @@ fn statistics(app: &App, draft: &Draft, levels: &Levels) -> QueueStatistics {
     statistics
 }
 
-fn idle_since(app: &App, queue: QueueId) -> Option<String> {
+fn idle_since(app: &App, draft: &Draft) -> Option<String> {
     let now = clock::now();
-    let last = app.statistics.last_change_of_queue(queue).map(|seconds| seconds * 1000);
+    let last = app.statistics.last_change_of_queue(draft.queue).map(|seconds| seconds * 1000);
     let since = Timestamp(last.unwrap_or_else(|| now.0.saturating_sub(app.view.process().uptime_ms)));
+    let since = since.max(draft.created_at);
     if since.plus_ms(IDLE_AFTER * 1000) <= now { crate::clients::time_text(since) } else { None }
 }
 
