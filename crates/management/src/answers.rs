@@ -2,6 +2,7 @@
 
 pub(crate) mod events;
 pub(crate) mod logins;
+pub(crate) mod progress;
 pub(crate) mod released;
 pub(crate) mod stored;
 
@@ -81,6 +82,9 @@ impl PeerRequestHandler {
             ManagementRequest::Events(request) => events::of_this_node(node, &request.into()),
             ManagementRequest::Logins(counts) => logins::answer(&broker, logins_of(counts)?),
             ManagementRequest::LoginCache(request) => return Some(logins::share_cache(&broker, &request)),
+            ManagementRequest::Progress(request) => {
+                serde_json::to_value(progress::answer(&broker, request).await?).ok()?
+            }
             ManagementRequest::Stored(request) => stored::answer(&broker, request.into()).await,
         };
         Some(answer.to_string().into())

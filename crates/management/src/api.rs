@@ -22,6 +22,7 @@ mod foreign;
 mod health;
 mod limits;
 mod links;
+mod log_level;
 mod may;
 mod messages;
 mod moves;
@@ -33,6 +34,7 @@ mod path;
 mod permissions;
 mod policies;
 mod policy_preview;
+mod problems;
 mod queues;
 mod recovery;
 mod replicas;
@@ -55,6 +57,7 @@ use std::sync::Arc;
 
 use axum::{extract::DefaultBodyLimit, middleware, routing::MethodRouter};
 
+pub(crate) use self::messages::properties::of_record;
 use crate::{
     app::App,
     list::columns,
@@ -67,6 +70,7 @@ pub(crate) fn routes() -> Routes {
         overview::routes(),
         nodes::routes(),
         resources::routes(),
+        log_level::routes(),
         health::routes(),
         documents::routes(),
         cluster::routes(),
@@ -99,6 +103,7 @@ pub(crate) fn routes() -> Routes {
         trace::routes(),
         may::routes(),
         policy_preview::routes(),
+        problems::routes(),
         events::routes(),
     ];
     all.into_iter().reduce(Routes::merge).expect("there are some")

@@ -23,7 +23,7 @@ use crate::{
     view::{ClientsOf, question::Id},
 };
 
-pub(crate) use self::channel::written as time_text;
+pub(crate) use self::{channel::written as time_text, consumer::id as consumer_id};
 
 /// The `protocol` of a stream connection.
 pub(crate) const STREAM_PROTOCOL: &str = "stream";

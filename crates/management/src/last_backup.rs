@@ -19,6 +19,11 @@ pub(crate) async fn record(broker: &Broker, time_ms: u64) -> Result<(), AdminErr
     put(broker, PARAMETER, time_ms).await
 }
 
+/// Returns the time of the last backup, if there has been one. Unit: seconds since 1970.
+pub(crate) fn time_s(broker: &Broker) -> Option<u64> {
+    read_ms(broker, PARAMETER).map(|time_ms| time_ms / 1000)
+}
+
 /// Notes the time of a round that a follower has stored.
 pub(crate) async fn record_round(app: &App, time_ms: u64) -> Result<(), AdminError> {
     if let Some(replication) = &app.replication {

@@ -33,6 +33,7 @@ mod name_filter;
 mod node;
 mod outcome;
 mod peers;
+mod problems;
 mod prometheus;
 mod rebalance;
 mod route_table;
@@ -44,6 +45,7 @@ mod site;
 mod starting;
 mod statistics;
 mod view;
+mod words;
 
 use serde_json::Value;
 use types::FieldTable;

@@ -8,10 +8,11 @@ pub(crate) mod stage;
 
 use std::time::Duration;
 
+use api_documents::QueueProgress;
 use capabilities::Capability;
 use replication::{
     AskError, PeerAsk, Replication,
-    requests::{LoginCounts, ManagementRequest, Nothing},
+    requests::{LoginCounts, ManagementRequest, Nothing, ProgressRequest},
 };
 use serde_json::Value;
 use types::NodeId;
@@ -56,6 +57,12 @@ async fn ask_new(peers: &Replication, request: ManagementRequest) -> Vec<(u64, V
 pub(crate) async fn logins(peers: &Replication, node: NodeId, what: LoginsOf) -> Option<Value> {
     let request = ManagementRequest::Logins(LoginCounts::from(what).into());
     let answer = peers.request(node, request.into(), clients::LIMIT).await.ok()?;
+    serde_json::from_slice(&answer).ok()
+}
+
+/// Asks a node why the messages of a queue wait. `None` when it does not answer, has no replica, or runs an older version.
+pub(crate) async fn progress(peers: &Replication, node: NodeId, request: ProgressRequest) -> Option<QueueProgress> {
+    let answer = peers.request(node, ManagementRequest::Progress(request).into(), STATISTICS_LIMIT).await.ok()?;
     serde_json::from_slice(&answer).ok()
 }
 

@@ -51,7 +51,7 @@ pub(crate) use self::{
     news::Levels,
     ranges::Ranges,
     sampler::{EMPTY_QUEUE_BYTES, SampledNode},
-    show::{counter, details, message_stats},
+    show::{counter, details, float, message_stats},
     usage::MEMORY_FIELD,
 };
 
@@ -144,6 +144,21 @@ impl Statistics {
     /// Returns how full a queue was at the last count; `None`: it is idle and empty since this node started.
     pub(crate) fn levels_of_queue(&self, queue: QueueId) -> Option<Levels> {
         self.state.read().queues.get(&queue).map(|entry| entry.levels)
+    }
+
+    /// Returns the cluster's ready messages, by how many they have grown lately, and in how many seconds.
+    pub(crate) fn backlog_growth(&self) -> (u64, (u64, u64)) {
+        let state = self.state.read();
+        (state.ready_trail.value(), state.ready_trail.growth())
+    }
+
+    /// Returns the queues that have consumers and a message above an age, each with that age. Unit: seconds.
+    pub(crate) fn queues_older_than(&self, age_s: u64) -> Vec<(QueueId, u64)> {
+        let state = self.state.read();
+        let consumed = state.queues.iter().filter(|(_, entry)| entry.levels.consumers > 0 && !entry.is_stream);
+        consumed
+            .filter_map(|(queue, entry)| Some((*queue, entry.levels.head_age().filter(|age| *age > age_s)?)))
+            .collect()
     }
 
     /// Returns whether a sample has covered all queues.

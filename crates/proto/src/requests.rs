@@ -5,7 +5,7 @@ pub mod released;
 use crate::generated::peer as wire;
 pub use crate::generated::peer::{
     ClientItem, ClientKind, ClientsRequest, CloseRequest, EventsRequest, EventsSince, LinkName, LoginCounts, Nothing,
-    StatisticsRequest, StoredRequest, link_name::Kind as LinkKind, link_request::Kind as LinkRequest,
+    ProgressRequest, StatisticsRequest, StoredRequest, link_name::Kind as LinkKind, link_request::Kind as LinkRequest,
     management_request::Kind as ManagementRequest, request::Kind as PeerRequest,
 };
 

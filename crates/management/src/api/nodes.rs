@@ -8,6 +8,7 @@ use crate::{
     app::App,
     list::ListQuery,
     outcome::{Failure, Outcome, found},
+    problems,
     route_table::{Access::Monitoring, Routes},
     statistics::{MEMORY_FIELD, Ranges},
     view::{ClusterView, NodeView},
@@ -75,10 +76,10 @@ async fn one(State(app): State<App>, Path(name): Path<String>, query: ListQuery)
     found(&shown(named(&app, &name, &query.ranges)?))
 }
 
-/// Removes the memory by category, which has routes of its own.
+/// Removes the memory by category and the problems, which have routes of their own.
 fn shown(mut node: Value) -> Value {
     if let Value::Object(fields) = &mut node {
-        fields.retain(|name, _| name != MEMORY_FIELD);
+        fields.retain(|name, _| name != MEMORY_FIELD && name != problems::FIELD);
     }
     node
 }

@@ -2,6 +2,7 @@
 
 mod order;
 mod places;
+mod progress;
 mod retype;
 mod stream;
 mod view;
@@ -84,6 +85,8 @@ pub(super) fn routes() -> Routes {
         .with_query_conditions(&["if-unused", "if-empty"])
         .at("/queues/{vhost}/{name}/contents")
         .delete(Permitted, "Purges a queue's ready messages", purge)
+        .at("/quorate/queues/{vhost}/{name}/progress")
+        .get(Vhost, "Shows why a queue's messages wait, and who holds the oldest unacknowledged ones", progress::show)
         .at("/quorate/queues/{vhost}/{name}/keys")
         .delete(Permitted, "Makes a queue forget its deduplication keys", forget_keys)
         .at("/queues/{vhost}/{name}/pause")

@@ -51,6 +51,7 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("protocol", |c, _| Some(c.protocol().into())),
     ("auth_mechanism", |c, _| Some(c.mechanism().to_string().into())),
     ("state", |c, site| Some(c.state(site.is_alarmed).as_str().into())),
+    ("blocked_reason", |c, _| Some(c.block_reason()?.to_string().into())),
     ("connected_at", |c, _| Some(c.connected_at().0.into())),
     ("host", |c, _| Some(host(c, c.local()))),
     ("port", |c, _| Some(port(c, c.local()))),

@@ -2,7 +2,7 @@
 
 use broker_core::listing::Activeness;
 use serde_json::json;
-use types::FieldValue;
+use types::{ConsumerKey, FieldValue};
 
 use super::{
     connection::{host, port},
@@ -31,7 +31,8 @@ pub(super) const FIELDS: &[Field<Of>] = &[
         })
     }),
     ("prefetch_count", |of, _| Some(of.consumer.prefetch.into())),
-    // RabbitMQ has neither of these two.
+    // RabbitMQ has none of these three.
+    ("consumer_id", |of, _| Some(id(of.consumer.key).into())),
     ("protocol", |of, _| Some(of.client.protocol().into())),
     ("messages_unacknowledged", |of, _| Some(of.consumer.unacknowledged().into())),
     // Zero, as in the settings: it may hold a message for ever.
@@ -52,3 +53,8 @@ pub(super) const FIELDS: &[Field<Of>] = &[
         }))
     }),
 ];
+
+/// Returns the text that identifies a consumer in the cluster.
+pub(crate) fn id(key: ConsumerKey) -> String {
+    format!("{}.{}.{}", key.session.node.0, key.session.serial, key.number)
+}

@@ -27,7 +27,10 @@ use super::{
     tracked::{Messages, Tracked, Values, values},
     utilisation::Utilisation,
 };
-use crate::json::merge;
+use crate::{json::merge, problems::trail::Trail};
+
+/// The time over which the growth of the backlog is judged. Unit: seconds.
+const BACKLOG_WINDOW_S: u64 = 1800;
 
 /// Queues and exchanges whose past is kept. At most 26 KB each while they are busy. Those whose past somebody has asked
 /// for come on top, up to as many again.
@@ -55,6 +58,8 @@ pub(crate) struct State {
     pub(crate) cluster: Tracked,
     /// The cluster's messages without those that streams retain.
     pub(crate) backlog: Tracked,
+    /// Its ready messages, since all groups have been counted.
+    pub(crate) ready_trail: Trail,
     /// The messages that streams retain, by vhost.
     pub(crate) retained: HashMap<Arc<str>, u64>,
     pub(crate) churn: Tracked,
@@ -326,6 +331,9 @@ impl State {
         }
         let waiting = all.without_retained(self.retained.values().sum());
         self.backlog.update(tick, values(&Activity::default(), waiting));
+        if self.has_sums() {
+            self.ready_trail.push(tick * TICK_S, waiting.ready, BACKLOG_WINDOW_S);
+        }
         self.churn.update(tick, self.sources.churn());
     }
 

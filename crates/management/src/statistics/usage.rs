@@ -1,5 +1,7 @@
 //! Samples the node's tasks, sockets, syncs and memory for `/api/nodes`.
 
+use api_documents::{Problem, ProblemObject};
+use replication::clock;
 use serde_json::{Value, json};
 use telemetry::procfs::{ContextSwitches, Process};
 use tokio::runtime::Handle;
@@ -9,6 +11,10 @@ use super::{
     memory::{MemoryParts, QueueMemory},
     recorded::Recorded,
     show::float,
+};
+use crate::problems::{
+    self, VHOST_HELD_FOR_MEMORY,
+    watch::{Reading, Watch},
 };
 
 /// The field of a node's document that has its memory by category.
@@ -20,6 +26,7 @@ pub(super) struct Meter {
     switches: ContextSwitches,
     syncs: u64,
     sync_seconds: f64,
+    watch: Watch,
 }
 
 impl Meter {
@@ -27,7 +34,8 @@ impl Meter {
     /// that serves clients: its tasks are counted.
     pub(super) fn read(&mut self, here: &SampledNode, queues: QueueMemory) -> Value {
         here.view.refresh_metrics();
-        let recorded = Recorded::read(&here.prometheus.render());
+        let page = here.prometheus.render();
+        let recorded = Recorded::read(&page);
         let runtime = Handle::current().metrics();
         let sync_ms = self.average_sync_ms(recorded.syncs.unwrap_or(0), recorded.sync_seconds.unwrap_or(0.0));
         let mut fields = json!({
@@ -42,7 +50,20 @@ impl Meter {
             let parts = MemoryParts::new(&Process::read(), &recorded, queues);
             fields[MEMORY_FIELD] = parts.by_name(used).into_iter().collect();
         }
+        fields[problems::FIELD] = json!(self.problems(here, &page));
         fields
+    }
+
+    fn problems(&mut self, here: &SampledNode, page: &str) -> Vec<Problem> {
+        let (node, process) = (here.view.cluster().node, here.view.process());
+        let mut found =
+            self.watch.check(Reading { node: &node, page, process: &process, now_s: clock::now().0 / 1000 });
+        found.extend(here.broker.vhosts_held_for_memory().iter().map(|vhost| {
+            let cause =
+                format!("Virtual host '{vhost}' takes much of the memory of node {node}, which blocks its publishers.");
+            VHOST_HELD_FOR_MEMORY.of(ProblemObject::Vhost { name: vhost.to_string() }, cause)
+        }));
+        found
     }
 
     /// Takes the totals of all syncs, and returns the average duration of those since the previous sample.

@@ -153,8 +153,8 @@ async fn a_connection_and_its_channels_have_rabbitmqs_fields() {
     let (_, consumers) = get(&server, ADMIN, "/api/consumers").await;
     assert_eq!(consumers, channel["consumer_details"]);
     let consumer = &consumers[0];
-    let expected = "ack_required active activity_status arguments channel_details consumer_tag consumer_timeout exclusive \
-                    messages_unacknowledged prefetch_count priority protocol queue user";
+    let expected = "ack_required active activity_status arguments channel_details consumer_id consumer_tag consumer_timeout \
+                    exclusive messages_unacknowledged prefetch_count priority protocol queue user";
     assert_eq!(fields(consumer).join(" "), expected);
     assert_eq!((&consumer["queue"], &consumer["consumer_timeout"]), (&json!({"name": "q", "vhost": "/"}), &json!(0)));
     assert_eq!(consumer["protocol"], "AMQP 0-9-1");

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{
     ClientItem, ClientKind, ClientsRequest, CloseRequest, EventsRequest, EventsSince, LinkName, LinkRequest,
-    ManagementRequest, Nothing, PeerRequest, StatisticsRequest, StoredRequest,
+    ManagementRequest, Nothing, PeerRequest, ProgressRequest, StatisticsRequest, StoredRequest,
 };
 use crate::generated::peer::{CaughtUpReply, CaughtUpVoters, LogPositions, LogReply};
 
@@ -150,6 +150,9 @@ fn management_to_json(request: &ManagementRequest) -> Value {
         }
         ManagementRequest::Logins(counts) => json!({"logins": name_of(&LOGIN_COUNTS, *counts)}),
         ManagementRequest::LoginCache(request) => json!({"login_cache": request[..]}),
+        ManagementRequest::Progress(ProgressRequest { queue, with_properties }) => {
+            json!({"progress": {"queue": queue, "with_properties": with_properties}})
+        }
         ManagementRequest::Stored(StoredRequest { group, from, messages }) => {
             json!({"stored": {"group": group, "from": from, "messages": messages}})
         }
@@ -207,6 +210,10 @@ fn from_json(name: &str, body: &Value) -> Option<PeerRequest> {
         }
         "logins" => ManagementRequest::Logins(number_of(&LOGIN_COUNTS, body)?),
         "login_cache" => ManagementRequest::LoginCache(list::<u8>(body, number)?.into()),
+        "progress" => ManagementRequest::Progress(ProgressRequest {
+            queue: number(&body["queue"])?,
+            with_properties: body["with_properties"] == true,
+        }),
         "stored" => ManagementRequest::Stored(StoredRequest {
             group: number(&body["group"])?,
             from: number(&body["from"])?,

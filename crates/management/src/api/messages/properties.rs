@@ -30,7 +30,7 @@ pub(super) fn to_json(properties: &BasicProperties) -> Value {
 }
 
 /// Returns the properties of a stored message. What cannot be read is not there.
-pub(in crate::api) fn of_record(properties: &Bytes) -> Value {
+pub(crate) fn of_record(properties: &Bytes) -> Value {
     to_json(&BasicProperties::decode(properties.clone()).unwrap_or_default())
 }
 
