@@ -1,7 +1,7 @@
 //! `quorate ctl status`: a summary of the node for people, or the API's overview for programs.
 
 use anyhow::Result;
-use api_documents::{Listener, Node, ObjectTotals, Overview, Upgrade};
+use api_documents::{Listener, Node, ObjectTotals, Overview, Problems, Severity, Upgrade};
 
 use super::upgrade;
 use crate::{
@@ -20,12 +20,17 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
         Err(other) => return Err(other.into()),
     };
     let round = super::backup::stored_round(client)?;
+    let problems = match client.get("quorate/problems") {
+        Ok(problems) => Some(problems),
+        // The node runs an older version.
+        Err(Error::NotFound(_)) => None,
+        Err(other) => return Err(other.into()),
+    };
     if format != Format::Table {
-        if let (Some(fields), Some(round)) = (overview.as_object_mut(), round) {
-            fields.insert("stored_round".to_owned(), round);
-        }
-        if let (Some(fields), Some(upgrade)) = (overview.as_object_mut(), upgrade) {
-            fields.insert("upgrade".to_owned(), upgrade);
+        if let Some(fields) = overview.as_object_mut() {
+            fields.extend(upgrade.map(|upgrade| ("upgrade".to_owned(), upgrade)));
+            fields.extend(problems.map(|problems| ("problems".to_owned(), problems)));
+            fields.extend(round.map(|round| ("stored_round".to_owned(), round)));
         }
         return Ok(serde_json::to_string_pretty(&overview)? + "\n");
     }
@@ -39,7 +44,25 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
     };
     let age = round.and_then(|round| round["age_seconds"].as_u64());
     let round = age.map(|seconds| format!("{:<16}{} old\n", "Stored round", duration(seconds)));
-    Ok(summary(&overview, &node, upgrade.as_ref()) + &round.unwrap_or_default())
+    let problems: Option<Problems> = problems.map(serde_json::from_value).transpose()?;
+    Ok(summary(&overview, &node, upgrade.as_ref()) + &round.unwrap_or_default() + &problems.map(problem_lines).unwrap_or_default())
+}
+
+fn problem_lines(Problems { problems, omitted, unchecked_nodes }: Problems) -> String {
+    let count = match (problems.len(), omitted) {
+        (0, _) => "none".to_owned(),
+        (listed, 0) => listed.to_string(),
+        (listed, omitted) => format!("{}, of which {listed} are listed", listed + omitted),
+    };
+    let mut rows = vec![("Problems", count)];
+    if !unchecked_nodes.is_empty() {
+        rows.push(("Not checked", format!("no report yet from {}", unchecked_nodes.join(", "))));
+    }
+    for problem in problems {
+        let title = if problem.severity == Severity::Error { "Error" } else { "Warning" };
+        rows.extend([(title, problem.cause), ("  Next step", problem.next_step)]);
+    }
+    titled_lines(&rows)
 }
 
 fn summary(overview: &Overview, node: &Node, upgrade: Option<&Upgrade>) -> String {
@@ -80,6 +103,11 @@ fn summary(overview: &Overview, node: &Node, upgrade: Option<&Upgrade>) -> Strin
         ("Messages", messages(overview)),
         ("Alarms", if overview.alarms.is_empty() { "none".to_owned() } else { overview.alarms.join(", ") }),
     ]);
+    titled_lines(&rows)
+}
+
+/// Formats one line for each title and its value.
+pub(super) fn titled_lines(rows: &[(&str, String)]) -> String {
     let lines: Vec<String> = rows.iter().map(|(title, value)| format!("{title:<16}{}\n", visible(value))).collect();
     lines.concat()
 }
@@ -107,7 +135,7 @@ pub(super) fn messages(overview: &Overview) -> String {
     }
 }
 
-fn duration(seconds: u64) -> String {
+pub(super) fn duration(seconds: u64) -> String {
     format!("{} d {:02}:{:02}:{:02}", seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
 }
 
