@@ -174,6 +174,18 @@ def test_a_failing_queue_stops_no_other_and_the_count_finds_a_loss(migrate):
     assert "whole" not in done.stderr and not new.links()
 
 
+@pytest.mark.slow
+def test_the_count_includes_what_was_moved_before_finish(migrate):
+    old, new = migrate.old, migrate.new
+    old.queue("q")
+    old.send("q", range(20))
+    migrate("start")
+    assert len(new.take("q", 20)) == 20
+    until(lambda: migrate.status()["queues"][0]["moved"] == 20)
+    [queue] = json.loads(migrate("finish", "--format", "json"))["queues"]
+    assert queue["moved"] == 20
+
+
 def test_queues_that_are_declared_during_the_start_do_not_fail_it(migrate):
     migrate.old.queue("first")
     with ThreadPoolExecutor(1) as pool:

@@ -33,14 +33,20 @@ pub(crate) fn parse(text: &str) -> Option<u64> {
     let text = text.trim();
     let at = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(at);
-    let unit = unit.trim().to_ascii_lowercase();
-    let (_, factor) = UNITS.iter().find(|(name, _)| *name == unit)?;
-    number.parse::<u64>().ok()?.checked_mul(*factor)
+    number.parse::<u64>().ok()?.checked_mul(factor(unit.trim())?)
 }
 
-/// Parses an amount as [`parse`] does, and says in words, for clap, what an amount looks like.
+fn factor(unit: &str) -> Option<u64> {
+    UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit)).map(|(_, factor)| *factor)
+}
+
+/// Parses an amount, also one with a fraction as [`shown`] writes it. The error says what an amount looks like.
 pub(crate) fn parsed(text: &str) -> Result<u64, String> {
-    parse(text).ok_or_else(|| "it must be an amount of bytes such as 2147483648, 2GiB or 2GB".to_owned())
+    // A mere fraction is more likely meant as a share of the memory than as less than a byte.
+    let fractional = || crate::units::scaled(text, |unit| factor(unit).filter(|factor| *factor > 1));
+    parse(text)
+        .or_else(fractional)
+        .ok_or_else(|| "it must be an amount of bytes such as 2147483648, 2GiB or 2GB".to_owned())
 }
 
 /// An amount of bytes with at most four digits; empty when it is not known.

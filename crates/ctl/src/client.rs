@@ -137,6 +137,19 @@ impl Client {
         self.document(path, request.call())
     }
 
+    /// Reads a JSON document, or else a text, within `timeout`.
+    pub(crate) fn get_any(&self, path: &str, timeout: Duration) -> Result<Value> {
+        let request = self.agent.get(self.url(path)).header("authorization", self.authorization()?);
+        match request.config().timeout_global(Some(timeout)).build().call() {
+            Ok(mut answer) if answer.status().is_success() && answer.body().mime_type() == Some("text/plain") => {
+                let unreachable =
+                    |why: ureq::Error| Error::Unreachable { node: self.node.clone(), why: why.to_string() };
+                answer.body_mut().read_to_string().map(Value::from).map_err(unreachable)
+            }
+            other => self.document(path, other),
+        }
+    }
+
     /// Asks whether the node is `live`, `ready`, or through with its `startup`; it answers that without credentials.
     ///
     /// # Errors

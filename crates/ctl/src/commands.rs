@@ -4,13 +4,18 @@ mod actions;
 mod arguments;
 mod audit;
 mod backup;
+mod bindings;
 mod cluster;
+mod diagnosis;
 mod disks;
 mod links;
+mod message_view;
 mod messages;
 mod migrate;
 mod moves;
 mod mqtt;
+mod publish;
+mod queue_show;
 mod queue_type;
 mod recovery;
 mod senders;
@@ -19,6 +24,7 @@ mod status;
 mod streams;
 mod top;
 mod upgrade;
+mod users;
 
 use std::{
     io::{self, IsTerminal as _},
@@ -29,10 +35,11 @@ use clap::Subcommand;
 
 use crate::{
     client::{Client, Error, TIMEOUT},
-    missing,
+    hints, missing,
     output::Format,
-    target::{LOGIN_REFUSED, Target, UNKNOWN_CREDENTIALS},
+    target::{Target, UNKNOWN_CREDENTIALS},
     terminal,
+    view::View,
 };
 use arguments::{
     Bindings, Channels, Cluster, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions,
@@ -51,7 +58,7 @@ pub struct Args {
     #[arg(long, global = true, value_enum)]
     format: Option<Format>,
     /// Virtual host that the command applies to
-    #[arg(long, global = true)]
+    #[arg(long, short = 'p', global = true)]
     vhost: Option<String>,
     #[command(subcommand)]
     topic: Topic,
@@ -63,7 +70,7 @@ pub(crate) enum Topic {
     /// Shows the state of the node
     Status,
     /// Lists the nodes of the cluster
-    Nodes,
+    Nodes(View),
     /// Shows a live view of memory, disk, message rates and the busiest queues
     Top(top::Top),
     /// Shows the members of the cluster; adds, removes and drains nodes; adds groups; balances the load
@@ -77,6 +84,10 @@ pub(crate) enum Topic {
     Disks(disks::Disks),
     /// Lists active alarms
     Alarms,
+    /// Shows the log level of the node, or changes it until the node restarts
+    LogLevel(diagnosis::LogLevel),
+    /// Writes the state and the settings to one file for a bug report, without secrets or messages
+    Report(diagnosis::Report),
     /// Manages virtual hosts
     #[command(subcommand)]
     Vhosts(Vhosts),
@@ -101,7 +112,7 @@ pub(crate) enum Topic {
     /// Manages queues
     #[command(subcommand)]
     Queues(Queues),
-    /// Searches, deletes and moves the messages of a queue; returns dead letters
+    /// Publishes messages; searches, deletes and moves the messages of a queue; returns dead letters
     #[command(subcommand)]
     Messages(messages::Messages),
     /// Shows streams, their publishers and consumers; manages stored offsets and super streams
@@ -113,7 +124,7 @@ pub(crate) enum Topic {
     /// Manages exchanges
     #[command(subcommand)]
     Exchanges(Exchanges),
-    /// Lists bindings
+    /// Manages bindings
     #[command(subcommand)]
     Bindings(Bindings),
     /// Lists and closes client connections
@@ -134,7 +145,7 @@ pub(crate) enum Topic {
     /// Moves definitions, queues and streams from a running RabbitMQ to this cluster, or back
     #[command(subcommand)]
     Migrate(migrate::Migrate),
-    /// Backs up definitions, messages, streams and offsets of the running cluster
+    /// Backs up definitions, messages, streams and offsets; checks and restores backups
     #[command(subcommand)]
     Backup(backup::Backup),
     /// Manages the keys that sign deliveries
@@ -150,7 +161,9 @@ impl Topic {
     fn is_in_vhost(&self) -> bool {
         match self {
             Topic::Status
-            | Topic::Nodes
+            | Topic::Nodes(_)
+            | Topic::LogLevel(_)
+            | Topic::Report(_)
             | Topic::Top(_)
             | Topic::Cluster(_)
             | Topic::Upgrade(_)
@@ -165,7 +178,7 @@ impl Topic {
             }
             Topic::Parameters(command) => !matches!(
                 command,
-                Parameters::ListGlobal | Parameters::SetGlobal { .. } | Parameters::ClearGlobal { .. }
+                Parameters::ListGlobal(_) | Parameters::SetGlobal { .. } | Parameters::ClearGlobal { .. }
             ),
             Topic::Disks(command) => matches!(command, disks::Disks::DropLost { .. }),
             Topic::Connections(command) => matches!(command, Connections::List { .. }),
@@ -200,6 +213,10 @@ pub fn run(args: &Args) -> ExitCode {
             return ExitCode::from(USAGE);
         }
     };
+    // `top` lays out its own screen.
+    if !matches!(args.topic, Topic::Top(_)) {
+        terminal::measure();
+    }
     let is_piped_status = matches!(args.topic, Topic::Status) && !io::stdout().is_terminal();
     let format = args.format.unwrap_or(if is_piped_status { Format::Json } else { Format::Table });
     match actions::act(&client, &args.topic, format) {
@@ -210,7 +227,10 @@ pub fn run(args: &Args) -> ExitCode {
         Err(error) => {
             terminal::complain(&match error.downcast_ref::<Error>() {
                 Some(Error::NotFound(path)) => format!("error: {}", missing::explain(&client, path)),
-                Some(Error::Refused(reason)) if reason == UNKNOWN_CREDENTIALS => format!("error: {LOGIN_REFUSED}"),
+                Some(Error::Refused(reason)) if reason == UNKNOWN_CREDENTIALS => {
+                    format!("error: {}", args.target.login_refused())
+                }
+                Some(Error::Failed { .. }) => hints::without_erlang(&format!("error: {error:#}")),
                 _ => format!("error: {error:#}"),
             });
             match error.downcast_ref::<Error>() {
@@ -241,7 +261,13 @@ mod tests {
 
     #[test]
     fn the_virtual_host_may_stand_before_the_command_or_behind_it() {
-        for line in ["--vhost v queues purge q", "queues --vhost v purge q", "queues purge q --vhost v"] {
+        for line in [
+            "--vhost v queues purge q",
+            "-p v queues purge q",
+            "queues purge q -p v",
+            "queues --vhost v purge q",
+            "queues purge q --vhost v",
+        ] {
             let Topic::Queues(Queues::Purge { vhost, .. }) = parse(line).topic else { panic!("{line}") };
             assert_eq!(vhost, "v", "{line}");
         }
@@ -297,10 +323,10 @@ mod tests {
         let args = parse("--user admin --password secret users add u other");
         assert_eq!(args.target.password, "secret");
         assert!(
-            matches!(args.topic, Topic::Users(Users::Add { password, .. }) if password.as_deref() == Some("other"))
+            matches!(args.topic, Topic::Users(Users::Add { password, .. }) if password.text.as_deref() == Some("other"))
         );
         let args = parse("users add CN=u --without-password");
-        assert!(matches!(args.topic, Topic::Users(Users::Add { password: None, .. })));
+        assert!(matches!(args.topic, Topic::Users(Users::Add { without_password: true, .. })));
         let neither = Cli::try_parse_from(["ctl", "users", "add", "u"]);
         assert!(neither.is_err(), "a forgotten password is not a user without one");
     }

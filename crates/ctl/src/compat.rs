@@ -77,6 +77,11 @@ pub fn called_as(arguments: impl Iterator<Item = OsString>) -> Option<(Program, 
     Some((program, given.iter().map(|word| word.to_string_lossy().into_owned()).collect()))
 }
 
+/// Returns the name of the first tool that knows a command.
+pub(crate) fn program_of(command: &str) -> Option<&'static str> {
+    Program::ALL.into_iter().find(|program| table::find(*program, command).is_some()).map(Program::name)
+}
+
 /// Runs one command of the tool: prints its result or its error, and returns the exit code that the tool would have.
 pub fn run(program: Program, arguments: &[String]) -> ExitCode {
     let done = Call::parse(program, arguments).and_then(|call| execute(&call));

@@ -10,6 +10,7 @@ mod bytes;
 mod client;
 mod commands;
 pub mod compat;
+pub mod hints;
 pub mod key_files;
 mod missing;
 mod moves;
@@ -21,6 +22,8 @@ mod secure;
 mod target;
 mod terminal;
 mod tracking;
+mod units;
+mod view;
 
 pub use client::{Client, Error, part};
 pub use commands::{Args, run};

@@ -18,8 +18,30 @@ pub(crate) fn explain(client: &Client, path: &str) -> String {
         (Some(vhost), _, Some(name)) if is_no_stream(&vhost, &name) => {
             format!("there is no stream '{name}' in virtual host '{vhost}'")
         }
+        // The queue exists, so it is the route that does not.
+        _ if queue_of(path).is_some_and(|queue| client.get(&queue).is_ok()) => unknown_route(path),
         _ => thing,
     }
+}
+
+/// Makes an error for a request that names several objects tell which of them, given by their paths, is missing.
+pub(crate) fn among(client: &Client, error: Error, paths: &[String]) -> Error {
+    let is_missing = |path: &&String| matches!(client.get(path), Err(Error::NotFound(_)));
+    match error {
+        Error::NotFound(path) => Error::NotFound(paths.iter().find(is_missing).cloned().unwrap_or(path)),
+        other => other,
+    }
+}
+
+/// Returns the path of the queue that one of Quorate's own routes is about.
+fn queue_of(path: &str) -> Option<String> {
+    let mut parts = path.strip_prefix("quorate/queues/")?.split(['/', '?']);
+    Some(format!("queues/{}/{}", parts.next()?, parts.next()?))
+}
+
+fn unknown_route(path: &str) -> String {
+    let path = path.split('?').next().unwrap_or_default();
+    format!("the node does not know /api/{path}: does it run another version?")
 }
 
 /// The object that a path of the API names, and where it belongs.
@@ -54,7 +76,7 @@ impl Missing {
             stream: None,
             thing: format!("user '{user}' has no {what} in virtual host '{vhost}'"),
         };
-        let unknown = || format!("the node does not know /api/{path}: does it run another version?");
+        let unknown = || unknown_route(path);
         let of_stream = |vhost: &str, name: &str, thing| Missing {
             vhost: Some(vhost.to_owned()),
             user: None,
@@ -63,7 +85,10 @@ impl Missing {
         };
         match parts.as_slice() {
             ["users" | "user-limits", user, ..] => thing(no_user(user)),
-            ["queues", vhost, name, ..] => inside(vhost, format!("queue '{name}'")),
+            ["quorate", "keys", id] => thing(format!("there is no signing key '{id}'")),
+            ["queues", vhost, name, ..] | ["quorate", "queues", vhost, name, ..] => {
+                inside(vhost, format!("queue '{name}'"))
+            }
             ["quorate", "mqtt", vhost, "sessions", id, ..] => inside(vhost, format!("MQTT session '{id}'")),
             ["quorate", "mqtt", vhost, _] => Missing { vhost: Some((*vhost).to_owned()), ..thing(unknown()) },
             ["stream", "super-streams", vhost, name] => inside(vhost, format!("super stream '{name}'")),
@@ -74,7 +99,7 @@ impl Missing {
             }
             ["quorate", "links", component, vhost, name, _] => inside(vhost, format!("{component} '{name}'")),
             ["shovels", "vhost", vhost, name, ..] => inside(vhost, format!("shovel '{name}'")),
-            ["exchanges", vhost, name] => inside(vhost, format!("exchange '{name}'")),
+            ["exchanges", vhost, name, ..] => inside(vhost, format!("exchange '{name}'")),
             ["policies", vhost, name] => inside(vhost, format!("policy '{name}'")),
             ["operator-policies", vhost, name] => inside(vhost, format!("operator policy '{name}'")),
             ["parameters", component, vhost, name] => {
@@ -136,6 +161,7 @@ mod tests {
             ("queues/%2F/a%2Fb%20%C3%BC", "there is no queue 'a/b ü' in virtual host '/'"),
             ("queues/v/q/contents", "there is no queue 'q' in virtual host 'v'"),
             ("queues/v/q?if-unused=false&if-empty=false", "there is no queue 'q' in virtual host 'v'"),
+            ("quorate/queues/v/q/messages/search?count=1", "there is no queue 'q' in virtual host 'v'"),
             ("queues/v", "there is no virtual host 'v'"),
             ("consumers/v", "there is no virtual host 'v'"),
             ("quorate/streams/v/s/offsets/a", "stream 's' in virtual host 'v' has no entry 'a'"),

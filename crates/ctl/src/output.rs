@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use comfy_table::{ContentArrangement, Table, presets};
 use serde_json::{Map, Value};
 
-use crate::terminal::{laid_out, visible};
+use crate::terminal::{self, laid_out, visible};
 
 /// How a list is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -59,18 +59,33 @@ pub(crate) fn list(items: &[Value], columns: &[Column], format: Format) -> Strin
             let picked: Vec<Value> = items.iter().map(pick).collect();
             format!("{}\n", serde_json::to_string_pretty(&picked).unwrap_or_default())
         }
-        Format::Table => {
-            let mut table = Table::new();
-            table.load_preset(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
-            table.set_header(titles());
-            for row in rows() {
-                table.add_row(row.map(|text| visible(&text)));
-            }
-            format!("{table}\n")
-        }
+        Format::Table => table(items, columns, terminal::width()),
         Format::Csv => lines(titles().collect(), rows().map(|row| row.map(|text| quoted(&text)).collect()), ","),
         Format::Tabs => lines(titles().collect(), rows().map(|row| row.map(|text| visible(&text)).collect()), "\t"),
     }
+}
+
+/// Formats a table, and wraps its cells if it is wider than `width`.
+pub(crate) fn table(items: &[Value], columns: &[Column], width: Option<u16>) -> String {
+    let mut table = filled(items, columns);
+    if let Some(width) = width {
+        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
+    }
+    format!("{table}\n")
+}
+
+/// Returns the width of each column of a table, with its padding and its left border.
+pub(crate) fn widths(items: &[Value], columns: &[Column]) -> Vec<usize> {
+    filled(items, columns).column_max_content_widths().into_iter().map(|width| usize::from(width) + 3).collect()
+}
+
+fn filled(items: &[Value], columns: &[Column]) -> Table {
+    let mut table = Table::new();
+    table.load_preset(presets::UTF8_FULL_CONDENSED).set_header(columns.iter().map(|column| &column.title));
+    for item in items {
+        table.add_row(columns.iter().map(|column| visible(&text(look_up(item, &column.path)))));
+    }
+    table
 }
 
 fn lines(titles: Vec<String>, rows: impl Iterator<Item = Vec<String>>, between: &str) -> String {

@@ -35,6 +35,7 @@ pub struct Target {
     #[arg(
         id = "target-node",
         long = "node",
+        short = 'n',
         global = true,
         value_name = "ADDRESS",
         env = "QUORATE_CTL_NODE",
@@ -87,6 +88,16 @@ impl Target {
             data_dir: PathBuf::from(read("QUORATE_NODE_DATA_DIR", DATA_DIR)),
             tls: Certificates::from_env(),
         })
+    }
+
+    /// Explains [`UNKNOWN_CREDENTIALS`] for the login that was tried.
+    pub(crate) fn login_refused(&self) -> String {
+        match &self.user {
+            Some(user) => format!("access refused: wrong user name or password for '{user}'"),
+            None => "access refused: the token in the data directory is accepted only by the node that wrote it; use \
+                     --data-dir with this node's directory, or --user and --password"
+                .to_owned(),
+        }
     }
 
     /// The value of the header `Authorization`; `None` without a user and without a token.

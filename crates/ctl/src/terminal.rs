@@ -5,8 +5,28 @@
 
 use std::{
     fmt::Write as _,
-    io::{self, Write as _},
+    io::{self, IsTerminal as _, Write as _},
+    sync::OnceLock,
 };
+
+/// The width that is assumed for a terminal that reports none, as in a container. Unit: cells.
+const WIDTH: u16 = 120;
+
+static MEASURED_WIDTH: OnceLock<u16> = OnceLock::new();
+
+/// Lays the output of this process out for people, if it goes to a terminal.
+pub(crate) fn measure() {
+    if io::stdout().is_terminal() {
+        let columns = || crossterm::terminal::window_size().ok().map(|size| size.columns).filter(|cells| *cells > 0);
+        MEASURED_WIDTH.get_or_init(|| columns().unwrap_or(WIDTH));
+    }
+}
+
+/// Returns the terminal's width in cells, after [`measure`]. `None` means that a program may read the output, so that it
+/// has to stay as it was released.
+pub(crate) fn width() -> Option<u16> {
+    MEASURED_WIDTH.get().copied()
+}
 
 /// Escapes all that is harmful, with newlines and tabs, so that the text fits in one cell or one line.
 pub(crate) fn visible(text: &str) -> String {

@@ -2,30 +2,33 @@
 
 use std::{fs, path::Path};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Map, Value, json};
 
 use super::{
     Topic,
     arguments::{
-        Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
-        Queues, TopicPermissions, Users, Vhosts,
+        Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies, Queues,
+        TopicPermissions, Vhosts,
     },
-    audit, backup, cluster, disks, links, messages, migrate, moves, mqtt, queue_type, senders, state_queue, status,
-    streams, top, upgrade,
+    audit, backup, bindings, cluster, diagnosis, disks, links, messages, migrate, moves, mqtt, queue_show, queue_type,
+    senders, state_queue, status, streams, top, upgrade, users,
 };
 use crate::{
-    client::{Client, part},
-    output::{self, Format, columns},
-    private_file,
+    client::{Client, Error, part},
+    hints::did_you_mean,
+    output::{self, Format},
+    private_file, terminal, units,
+    view::View,
 };
 
 /// Carries out one command through the API; returns the text to print.
 pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<String> {
-    let show = |path: &str, paths: &[&str]| shown(client, path, paths, format);
     match topic {
         Topic::Status => status::act(client, format),
-        Topic::Nodes => show("nodes", &["name", "id", "running", "address"]),
+        Topic::Nodes(view) => shown(client, "nodes", &["name", "id", "running", "address"], view, format),
+        Topic::LogLevel(wanted) => diagnosis::log_level(client, wanted, format),
+        Topic::Report(wanted) => diagnosis::report(client, wanted),
         Topic::Top(options) => top::act(client, options, format),
         Topic::Cluster(command) => cluster::act(client, command, format),
         Topic::Upgrade(command) => upgrade::act(client, command, format),
@@ -37,7 +40,7 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Backup(command) => backup::act(client, command),
         Topic::Alarms => alarms(client),
         Topic::Vhosts(command) => vhosts(client, command, format),
-        Topic::Users(command) => users(client, command, format),
+        Topic::Users(command) => users::act(client, command, format),
         Topic::Permissions(command) => permissions(client, command, format),
         Topic::TopicPermissions(command) => topic_permissions(client, command, format),
         Topic::Policies(command) => policies(client, command, format),
@@ -48,16 +51,10 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Messages(command) => messages::act(client, command, format),
         Topic::Mqtt(command) => mqtt::act(client, command, format),
         Topic::Exchanges(command) => exchanges(client, command, format),
-        Topic::Bindings(Bindings::List { vhost }) => show(
-            &within("bindings", vhost.as_deref()),
-            &["vhost", "source", "destination_type", "destination", "routing_key", "arguments"],
-        ),
+        Topic::Bindings(command) => bindings::act(client, command, format),
         Topic::Connections(command) => connections(client, command, format),
-        Topic::Channels(Channels::List { vhost }) => shown_within(
-            client,
-            "channels",
-            vhost.as_deref(),
-            &[
+        Topic::Channels(Channels::List { vhost, view }) => {
+            let paths = [
                 "name",
                 "user",
                 "vhost",
@@ -65,14 +62,11 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
                 "messages_unacknowledged",
                 "messages_unconfirmed",
                 "consumer_count",
-            ],
-            format,
-        ),
-        Topic::Consumers(Consumers::List { vhost }) => shown_within(
-            client,
-            "consumers",
-            vhost.as_deref(),
-            &[
+            ];
+            shown_within(client, "channels", vhost.as_deref(), &paths, view, format)
+        }
+        Topic::Consumers(Consumers::List { vhost, view }) => {
+            let mut paths = vec![
                 "queue.vhost",
                 "queue.name",
                 "consumer_tag",
@@ -81,21 +75,30 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
                 "priority",
                 "active",
                 "channel_details.name",
-            ],
-            format,
-        ),
+            ];
+            // Scripts find the columns of the other formats by their position.
+            if format == Format::Json || (format == Format::Table && terminal::width().is_some()) {
+                paths.insert(5, "messages_unacknowledged");
+            }
+            shown_within(client, "consumers", vhost.as_deref(), &paths, view, format)
+        }
         Topic::Definitions(command) => definitions(client, command),
     }
 }
 
-fn shown(client: &Client, path: &str, paths: &[&str], format: Format) -> Result<String> {
-    let answer = client.get(path)?;
-    let items = answer.as_array().cloned().unwrap_or_default();
-    Ok(output::list(&items, &columns(paths), format))
+fn shown(client: &Client, path: &str, paths: &[&str], view: &View, format: Format) -> Result<String> {
+    Ok(view.show(output::items(&client.get(path)?), paths, format))
 }
 
 /// Shows a list that the API has only for all virtual hosts, reduced to the items of `vhost` if one is given.
-fn shown_within(client: &Client, path: &str, vhost: Option<&str>, paths: &[&str], format: Format) -> Result<String> {
+fn shown_within(
+    client: &Client,
+    path: &str,
+    vhost: Option<&str>,
+    paths: &[&str],
+    view: &View,
+    format: Format,
+) -> Result<String> {
     let answer = client.get(path)?;
     let mut items = answer.as_array().cloned().unwrap_or_default();
     if let Some(vhost) = vhost {
@@ -104,10 +107,10 @@ fn shown_within(client: &Client, path: &str, vhost: Option<&str>, paths: &[&str]
         // Consumers are where their queue is.
         items.retain(|item| item["vhost"] == vhost || item["queue"]["vhost"] == vhost);
     }
-    Ok(output::list(&items, &columns(paths), format))
+    Ok(view.show(&items, paths, format))
 }
 
-fn within(kind: &str, vhost: Option<&str>) -> String {
+pub(super) fn within(kind: &str, vhost: Option<&str>) -> String {
     vhost.map_or_else(|| kind.to_owned(), |vhost| format!("{kind}/{}", part(vhost)))
 }
 
@@ -115,7 +118,14 @@ fn done() -> Result<String> {
     Ok(String::new())
 }
 
-fn parsed(what: &str, text: &str) -> Result<Value> {
+/// Parses the definition of a policy or the arguments of a queue, whose sizes and times may have units.
+fn settings(what: &str, text: &str) -> Result<Value> {
+    let mut settings = parsed(what, text)?;
+    units::resolve(&mut settings);
+    Ok(settings)
+}
+
+pub(super) fn parsed(what: &str, text: &str) -> Result<Value> {
     serde_json::from_str(text).with_context(|| format!("{what} is not JSON"))
 }
 
@@ -130,9 +140,13 @@ fn alarms(client: &Client) -> Result<String> {
 
 fn vhosts(client: &Client, command: &Vhosts, format: Format) -> Result<String> {
     match command {
-        Vhosts::List => {
-            shown(client, "vhosts", &["name", "description", "tags", "default_queue_type", "tracing", "queues"], format)
-        }
+        Vhosts::List(view) => shown(
+            client,
+            "vhosts",
+            &["name", "description", "tags", "default_queue_type", "tracing", "queues"],
+            view,
+            format,
+        ),
         Vhosts::Add { name, description, tags, default_queue_type, tracing, protected } => {
             let body = json!({
                 "description": description, "tags": tags, "default_queue_type": default_queue_type, "tracing": tracing,
@@ -148,44 +162,13 @@ fn vhosts(client: &Client, command: &Vhosts, format: Format) -> Result<String> {
     }
 }
 
-fn users(client: &Client, command: &Users, format: Format) -> Result<String> {
-    let path = |name: &str| format!("users/{}", part(name));
-    match command {
-        Users::List => return shown(client, "users", &["name", "tags", "limits"], format),
-        Users::Whoami => {
-            let mut caller = client.get("whoami")?;
-            if let Some(fields) = caller.as_object_mut() {
-                fields.entry("backend").or_insert_with(|| json!("internal"));
-            }
-            return Ok(output::list(&[caller], &columns(&["name", "backend", "tags", "expires"]), format));
-        }
-        Users::Add { name, password: Some(password), tags, .. } => {
-            client.put(&path(name), &json!({"password": password, "tags": tags}))?;
-        }
-        Users::Add { name, password: None, tags, .. } => {
-            client.put(&path(name), &json!({"password_hash": "", "tags": tags}))?;
-        }
-        Users::Password { name, password } => {
-            let there = client.get(&path(name))?;
-            client.put(&path(name), &json!({"password": password, "tags": there["tags"]}))?;
-        }
-        Users::Tags { name, tags } => {
-            let mut there = client.get(&path(name))?;
-            there["tags"] = json!(tags);
-            client.put(&path(name), &there)?;
-        }
-        Users::Delete { name } => client.delete(&path(name), None)?,
-    }
-    done()
-}
-
 fn permissions(client: &Client, command: &Permissions, format: Format) -> Result<String> {
     match command {
-        Permissions::List { vhost } => {
+        Permissions::List { vhost, view } => {
             let path = vhost
                 .as_ref()
                 .map_or_else(|| "permissions".to_owned(), |vhost| format!("vhosts/{}/permissions", part(vhost)));
-            return shown(client, &path, &["vhost", "user", "configure", "write", "read"], format);
+            return shown(client, &path, &["vhost", "user", "configure", "write", "read"], view, format);
         }
         Permissions::Set { user, configure, write, read, vhost } => {
             let body = json!({"configure": configure, "write": write, "read": read});
@@ -200,9 +183,9 @@ fn permissions(client: &Client, command: &Permissions, format: Format) -> Result
 
 fn topic_permissions(client: &Client, command: &TopicPermissions, format: Format) -> Result<String> {
     match command {
-        TopicPermissions::List { vhost } => {
+        TopicPermissions::List { vhost, view } => {
             let paths = ["vhost", "user", "exchange", "write", "read"];
-            return shown_within(client, "topic-permissions", vhost.as_deref(), &paths, format);
+            return shown_within(client, "topic-permissions", vhost.as_deref(), &paths, view, format);
         }
         TopicPermissions::Set { user, exchange, write, read, vhost } => {
             let body = json!({"exchange": exchange, "write": write, "read": read});
@@ -218,15 +201,16 @@ fn topic_permissions(client: &Client, command: &TopicPermissions, format: Format
 fn policies(client: &Client, command: &Policies, format: Format) -> Result<String> {
     let kind = |operator: bool| if operator { "operator-policies" } else { "policies" };
     match command {
-        Policies::List { operator, vhost } => {
+        Policies::List { operator, vhost, view } => {
             let paths = ["vhost", "name", "pattern", "apply-to", "priority", "definition"];
-            return shown(client, &within(kind(*operator), vhost.as_deref()), &paths, format);
+            return shown(client, &within(kind(*operator), vhost.as_deref()), &paths, view, format);
         }
         Policies::Set { name, pattern, definition, priority, apply_to, operator, vhost } => {
-            let definition = parsed("the definition", definition)?;
+            let definition = settings("the definition", definition)?;
             let body =
                 json!({"pattern": pattern, "definition": definition, "priority": priority, "apply-to": apply_to});
-            client.put(&format!("{}/{}/{}", kind(*operator), part(vhost), part(name)), &body)?;
+            let path = format!("{}/{}/{}", kind(*operator), part(vhost), part(name));
+            client.put(&path, &body).map_err(|error| with_unknown_keys(error, &definition))?;
         }
         Policies::Clear { name, operator, vhost } => {
             client.delete(&format!("{}/{}/{}", kind(*operator), part(vhost), part(name)), None)?;
@@ -235,17 +219,30 @@ fn policies(client: &Client, command: &Policies, format: Format) -> Result<Strin
     done()
 }
 
+/// Replaces the node's list of the policy keys that it does not know by one with suggestions.
+fn with_unknown_keys(error: Error, definition: &Value) -> Error {
+    let keys = definition.as_object().into_iter().flat_map(Map::keys);
+    let unknown = keys.filter(|key| !metadata::policy_keys().any(|known| known == *key));
+    let unknown: Vec<_> = unknown.map(|key| format!("'{key}'{}", did_you_mean(key, metadata::policy_keys()))).collect();
+    match error {
+        Error::Failed { status, reason } if reason.contains("not recognised") && !unknown.is_empty() => {
+            Error::Failed { status, reason: format!("not recognised policy settings: {}", unknown.join(", ")) }
+        }
+        other => other,
+    }
+}
+
 fn limits(client: &Client, command: &Limits, format: Format) -> Result<String> {
     match command {
-        Limits::List { vhost } => {
+        Limits::List { vhost, view } => {
             let vhosts = client.get(&within("vhost-limits", vhost.as_deref()))?;
             let users = if vhost.is_none() { client.get("user-limits")? } else { Value::Null };
             let both = [vhosts, users].into_iter().flat_map(|list| list.as_array().cloned().unwrap_or_default());
-            return Ok(output::list(&both.collect::<Vec<_>>(), &columns(&["vhost", "user", "value"]), format));
+            return Ok(view.show(&both.collect::<Vec<_>>(), &["vhost", "user", "value"], format));
         }
-        Limits::Usage { vhost } => {
+        Limits::Usage { vhost, view } => {
             let paths = ["vhost", "user", "name", "value", "usage"];
-            return shown_within(client, "quorate/limits", vhost.as_deref(), &paths, format);
+            return shown_within(client, "quorate/limits", vhost.as_deref(), &paths, view, format);
         }
         Limits::SetVhost { vhost, limit, value } => {
             client.put(&format!("vhost-limits/{}/{}", part(vhost), part(limit)), &json!({"value": value}))?;
@@ -276,11 +273,11 @@ fn parameters(client: &Client, command: &Parameters, format: Format) -> Result<S
         format!("parameters/{}/{}/{}", part(component), part(vhost), part(name))
     };
     match command {
-        Parameters::List { vhost } => {
+        Parameters::List { vhost, view } => {
             let paths = ["vhost", "component", "name", "value"];
-            return shown_within(client, "parameters", vhost.as_deref(), &paths, format);
+            return shown_within(client, "parameters", vhost.as_deref(), &paths, view, format);
         }
-        Parameters::ListGlobal => return shown(client, "global-parameters", &["name", "value"], format),
+        Parameters::ListGlobal(view) => return shown(client, "global-parameters", &["name", "value"], view, format),
         Parameters::Set { component, name, value, vhost } => {
             let body = json!({"value": parsed("the value", value)?});
             client.put(&path(component, vhost, name), &body)?;
@@ -298,7 +295,7 @@ fn parameters(client: &Client, command: &Parameters, format: Format) -> Result<S
 fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
     let path = |vhost: &str, name: &str| format!("queues/{}/{}", part(vhost), part(name));
     match command {
-        Queues::List { vhost } => {
+        Queues::List { vhost, view } => {
             let paths = [
                 "vhost",
                 "name",
@@ -318,16 +315,24 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
             if format == Format::Table {
                 state_queue::explain(queues);
             }
-            return Ok(output::list(queues, &columns(&paths), format));
+            return Ok(view.show(queues, &paths, format));
         }
-        Queues::Declare { name, arguments, transient, auto_delete, vhost } => {
-            let arguments = parsed("arguments", arguments)?;
+        Queues::Declare { name, kind, arguments, transient, auto_delete, vhost } => {
+            let mut arguments = settings("arguments", arguments)?;
+            if let Some(kind) = kind {
+                let fields = arguments.as_object_mut().context("arguments is not a JSON object")?;
+                let given = fields.entry("x-queue-type").or_insert_with(|| json!(kind));
+                ensure!(given == kind, "--type is {kind}, but x-queue-type in --arguments is {given}");
+            }
             let body = json!({"durable": !transient, "auto_delete": auto_delete, "arguments": arguments});
             client.put(&path(vhost, name), &body)?;
         }
         Queues::Move { name, to, wait, vhost } => return moves::order(client, &path(vhost, name), to, *wait),
+        Queues::Show { name, vhost } => return queue_show::run(client, vhost, name, format),
         Queues::SetType(change) => return queue_type::act(client, change),
-        Queues::Peek { name, count, vhost } => return senders::peek(client, &path(vhost, name), *count, format),
+        Queues::Peek { name, count, bodies, vhost } => {
+            return senders::peek(client, &path(vhost, name), *count, bodies, format);
+        }
         Queues::Pause { name, vhost } => client.put(&format!("{}/pause", path(vhost, name)), &json!({}))?,
         Queues::Resume { name, vhost } => client.put(&format!("{}/resume", path(vhost, name)), &json!({}))?,
         Queues::ForgetKeys { name, vhost } => client.delete(&format!("quorate/{}/keys", path(vhost, name)), None)?,
@@ -347,9 +352,9 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
 fn exchanges(client: &Client, command: &Exchanges, format: Format) -> Result<String> {
     let path = |vhost: &str, name: &str| format!("exchanges/{}/{}", part(vhost), part(name));
     match command {
-        Exchanges::List { vhost } => {
+        Exchanges::List { vhost, view } => {
             let paths = ["vhost", "name", "type", "durable", "auto_delete", "internal", "policy", "arguments"];
-            return shown(client, &within("exchanges", vhost.as_deref()), &paths, format);
+            return shown(client, &within("exchanges", vhost.as_deref()), &paths, view, format);
         }
         Exchanges::Declare { name, kind, arguments, auto_delete, internal, vhost } => {
             let arguments = parsed("arguments", arguments)?;
@@ -365,7 +370,7 @@ fn exchanges(client: &Client, command: &Exchanges, format: Format) -> Result<Str
 
 fn connections(client: &Client, command: &Connections, format: Format) -> Result<String> {
     match command {
-        Connections::List { vhost } => {
+        Connections::List { vhost, view } => {
             let paths = [
                 "name",
                 "node",
@@ -378,12 +383,33 @@ fn connections(client: &Client, command: &Connections, format: Format) -> Result
                 "recv_oct",
                 "send_oct",
             ];
-            shown_within(client, "connections", vhost.as_deref(), &paths, format)
+            shown_within(client, "connections", vhost.as_deref(), &paths, view, format)
         }
         Connections::Close { name, reason } => {
-            client.delete(&format!("connections/{}", part(name)), Some(reason))?;
+            let close = |name: &str| client.delete(&format!("connections/{}", part(name)), Some(reason));
+            match close(name) {
+                Err(Error::NotFound(_)) => close(&connection_meant(client, name)?)?,
+                closed => closed?,
+            }
             done()
         }
+    }
+}
+
+/// Returns the connection for another name that lists print: that of a channel, or the one that a client has given itself.
+fn connection_meant(client: &Client, name: &str) -> Result<String> {
+    #[derive(serde::Deserialize)]
+    struct Connection {
+        name: String,
+        user_provided_name: Option<String>,
+    }
+    let mut all: Vec<Connection> = serde_json::from_value(client.get("connections?columns=name,user_provided_name")?)?;
+    let of_channel = name.strip_suffix(')').and_then(|name| name.rsplit_once(" (")).map(|(connection, _)| connection);
+    all.retain(|one| Some(&*one.name) == of_channel || one.user_provided_name.as_deref() == Some(name));
+    match Vec::from_iter(all.into_iter().map(|one| one.name)).as_slice() {
+        [] => bail!("there is no connection '{name}'"),
+        [one] => Ok(one.clone()),
+        several => bail!("{} connections are called '{name}'; name one of them: {}", several.len(), several.join(", ")),
     }
 }
 

@@ -29,7 +29,7 @@ use crate::{
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Backup {
-    /// Writes one consistent archive; `quorate backup verify` checks it, and `quorate restore` restores it
+    /// Writes one consistent archive; `verify` checks it, and `restore` restores it
     Create {
         /// A file, a directory in which the file is named by its time, or - for standard output
         path: PathBuf,
@@ -39,8 +39,8 @@ pub(crate) enum Backup {
         /// After a successful backup into a directory, delete all but this many of the newest there
         #[arg(long, value_name = "COUNT")]
         keep: Option<NonZeroUsize>,
-        /// Seconds after which the command gives up
-        #[arg(long, default_value_t = 43_200, value_name = "SECONDS")]
+        /// Time after which the command gives up, in seconds or such as 2h
+        #[arg(long, default_value_t = 43_200, value_name = "SECONDS", value_parser = crate::units::seconds::<u32>)]
         timeout: u32,
         /// Leave out the messages of groups without a majority. Such a backup says so, and makes --keep delete nothing
         #[arg(long)]

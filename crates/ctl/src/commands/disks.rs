@@ -48,7 +48,7 @@ pub(crate) enum Disks {
         #[arg(long, value_name = "NODE")]
         on: Option<String>,
         /// MiB per second that each node reads, instead of storage.scrub_mb_per_second
-        #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u32).range(1..))]
+        #[arg(long, value_name = "MIB", value_parser = crate::units::mebibytes)]
         rate: Option<u32>,
         /// Wait until the scrub has ended; fails if messages are lost or a node does not answer
         #[arg(long)]
@@ -56,11 +56,13 @@ pub(crate) enum Disks {
     },
     /// Permanently deletes the messages of a queue or stream that no replica can read
     DropLost {
+        /// The queue's name
         queue: String,
         /// Drop them even if a replica that may still have them does not answer
         #[arg(long)]
         force: bool,
-        #[arg(long, default_value = VHOST)]
+        /// The virtual host
+        #[arg(long, short = 'p', default_value = VHOST)]
         vhost: String,
     },
 }

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::{
     client::{Client, part},
-    output::{self, Format, columns, items},
+    output::{Format, items},
+    view::View,
 };
 
 #[derive(Clone, Debug, Subcommand)]
@@ -14,8 +15,10 @@ pub(crate) enum Links {
     /// Lists shovels and federation links, with the reason for each that does not run
     List {
         /// List only this virtual host
-        #[arg(long)]
+        #[arg(long, short = 'p')]
         vhost: Option<String>,
+        #[command(flatten)]
+        view: View,
     },
     /// Starts a shovel, or all links of an upstream, with the caller's rights
     Start(Named),
@@ -31,13 +34,13 @@ pub(crate) struct Named {
     /// The name of its parameter
     name: String,
     /// Its virtual host
-    #[arg(long, default_value = "/")]
+    #[arg(long, short = 'p', default_value = "/")]
     vhost: String,
 }
 
 pub(super) fn act(client: &Client, command: &Links, format: Format) -> Result<String> {
     let (Named { component, name, vhost }, verb) = match command {
-        Links::List { vhost } => return list(client, vhost.as_deref(), format),
+        Links::List { vhost, view } => return list(client, vhost.as_deref(), view, format),
         Links::Start(named) => (named, "start"),
         Links::Stop(named) => (named, "stop"),
     };
@@ -45,10 +48,10 @@ pub(super) fn act(client: &Client, command: &Links, format: Format) -> Result<St
     Ok(String::new())
 }
 
-fn list(client: &Client, vhost: Option<&str>, format: Format) -> Result<String> {
+fn list(client: &Client, vhost: Option<&str>, view: &View, format: Format) -> Result<String> {
     vhost.map(|vhost| client.get(&format!("vhosts/{}", part(vhost)))).transpose()?;
     let is_wanted = |link: &&Value| vhost.is_none_or(|vhost| link["vhost"] == vhost);
     let links: Vec<_> = items(&client.get("quorate/links")?).iter().filter(is_wanted).cloned().collect();
     let paths = ["vhost", "kind", "name", "upstream", "state", "node", "forwarded", "pending", "backlog", "reason"];
-    Ok(output::list(&links, &columns(&paths), format))
+    Ok(view.show(&links, &paths, format))
 }

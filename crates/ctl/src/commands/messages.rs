@@ -7,19 +7,19 @@ use api_documents::MessageReport;
 use clap::{Subcommand, builder::NonEmptyStringValueParser};
 use serde_json::{Value, json};
 
-use super::arguments::VHOST;
+use super::{arguments::VHOST, message_view::Bodies, publish};
 use crate::{
     client::{Client, part},
+    missing,
     output::{self, Format, columns, items},
     progress::{Progress, utc},
     terminal::{self, visible},
 };
 
-/// The part of a body that a table shows. Unit: bytes.
-const TABLE_BODY: u32 = 60;
-
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Messages {
+    /// Publishes one persistent message, and fails if no queue takes it; needs --user, who is its sender
+    Publish(publish::Publish),
     /// Lists ready and delayed messages without changing them
     Search {
         #[command(flatten)]
@@ -27,6 +27,8 @@ pub(crate) enum Messages {
         /// List at most this many
         #[arg(long, default_value = "50")]
         count: NonZeroU64,
+        #[command(flatten)]
+        bodies: Bodies,
     },
     /// Deletes messages without dead-lettering them; needs --selector or --id
     Delete(Change),
@@ -44,11 +46,13 @@ pub(crate) enum Messages {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Source {
+    /// The queue's name
     queue: String,
     /// A JMS selector on headers and properties, such as "tenant = 'acme'"
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     selector: Option<String>,
-    #[arg(long, default_value = VHOST)]
+    /// The virtual host
+    #[arg(long, short = 'p', default_value = VHOST)]
     vhost: String,
 }
 
@@ -69,7 +73,8 @@ pub(crate) struct Change {
 
 pub(super) fn act(client: &Client, command: &Messages, format: Format) -> Result<String> {
     match command {
-        Messages::Search { source, count } => source.search(client, count.get(), format),
+        Messages::Publish(message) => publish::act(client, message),
+        Messages::Search { source, count, bodies } => source.search(client, count.get(), bodies, format),
         Messages::Delete(change) => change.show(&change.run(client, "delete", None)?, "deleted", format),
         Messages::Move { change, to } => change.show(&change.run(client, "move", Some(to))?, "moved", format),
         Messages::Return(change) => change.show(&change.run(client, "return", None)?, "returned", format),
@@ -85,8 +90,15 @@ impl Source {
         self.selector.as_deref().unwrap_or_default()
     }
 
-    fn search(&self, client: &Client, count: u64, format: Format) -> Result<String> {
-        let truncate = if format == Format::Table { TABLE_BODY } else { u32::MAX };
+    /// Explains why nothing has matched, if the selector has a usual mistake. It may be meant so, if something matches.
+    fn doubt(&self) {
+        for doubt in filter::selector_doubts(self.selector()) {
+            terminal::complain(&visible(&format!("Warning: in the selector, {doubt}")));
+        }
+    }
+
+    fn search(&self, client: &Client, count: u64, bodies: &Bodies, format: Format) -> Result<String> {
+        let truncate = bodies.bytes_max(format);
         let path = format!("{}?selector={}&truncate={truncate}", self.path("search"), part(self.selector()));
         let count = usize::try_from(count)?;
         let mut progress = Progress::start();
@@ -101,16 +113,21 @@ impl Source {
             progress.report(|_| format!("{examined} examined, {} found", messages.len()));
         }
         drop(progress);
-        if cursor.is_some() {
-            terminal::complain("Note: the search ended at --count");
-        }
         if format == Format::Table {
             for time in messages.iter_mut().filter_map(|message| message.get_mut("delayed_until")) {
                 *time = json!(time.as_u64().map(utc));
             }
         }
         let paths = ["id", "origin", "delayed_until", "routing_key", "payload_bytes", "payload"];
-        Ok(output::list(&messages, &columns(&paths), format))
+        terminal::print(&bodies.show(&messages, &paths, format));
+        terminal::complain(&format!("{examined} examined, {} found", messages.len()));
+        if cursor.is_some() {
+            terminal::complain("Note: the search ended at --count");
+        }
+        if messages.is_empty() {
+            self.doubt();
+        }
+        Ok(String::new())
     }
 }
 
@@ -126,7 +143,11 @@ impl Change {
             });
             let answer = match client.post_for(&self.source.path(action), &body) {
                 Ok(answer) => answer,
-                Err(error) if sum.next.is_none() => return Err(error.into()),
+                Err(error) if sum.next.is_none() => {
+                    let path = |queue| format!("queues/{}/{}", part(&self.source.vhost), part(queue));
+                    let queues: Vec<_> = [&*self.source.queue].into_iter().chain(to).map(path).collect();
+                    return Err(missing::among(client, error, &queues).into());
+                }
                 Err(error) => return Ok(MessageReport { stopped: Some(error.to_string()), next: None, ..sum }),
             };
             let report: MessageReport = serde_json::from_value(answer).context("the answer is not a report")?;
@@ -145,6 +166,9 @@ impl Change {
     /// A run that has stopped or skipped messages prints its report, and then fails.
     fn show(&self, report: &MessageReport, verb: &str, format: Format) -> Result<String> {
         let MessageReport { examined, matched, done, .. } = report;
+        if *matched == 0 {
+            self.source.doubt();
+        }
         let document = json!(report);
         let list = || output::list(items(&document["results"]), &columns(&["queue", "messages", "skipped"]), format);
         let would = if self.dry_run { "would be " } else { "" };

@@ -12,6 +12,7 @@ use crate::{
     output::{self, Format, columns, items},
     progress::utc,
     terminal::{self, visible},
+    view::View,
 };
 
 /// The API's largest page.
@@ -49,7 +50,8 @@ pub(crate) enum Mqtt {
     DeleteRetained {
         /// A topic, or a filter with + and #
         filter: String,
-        #[arg(long, default_value = VHOST)]
+        /// The virtual host
+        #[arg(long, short = 'p', default_value = VHOST)]
         vhost: String,
     },
 }
@@ -59,15 +61,20 @@ pub(crate) struct Listing {
     /// List at most this many
     #[arg(long)]
     limit: Option<std::num::NonZeroUsize>,
-    #[arg(long, default_value = VHOST)]
+    #[command(flatten)]
+    view: View,
+    /// The virtual host
+    #[arg(long, short = 'p', default_value = VHOST)]
     vhost: String,
 }
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Named {
+    /// The session's client id
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     client_id: String,
-    #[arg(long, default_value = VHOST)]
+    /// The virtual host
+    #[arg(long, short = 'p', default_value = VHOST)]
     vhost: String,
 }
 
@@ -76,7 +83,7 @@ pub(super) fn act(client: &Client, command: &Mqtt, format: Format) -> Result<Str
         Mqtt::Sessions { text, listing } => {
             let sessions =
                 listing.read(client, &format!("sessions?name={}", part(text.as_deref().unwrap_or_default())))?;
-            Ok(list_sessions(sessions, format))
+            Ok(list_sessions(sessions, &listing.view, format))
         }
         Mqtt::Session(named) => show_session(&client.get(&named.path())?, format),
         Mqtt::Disconnect(named) => {
@@ -91,7 +98,7 @@ pub(super) fn act(client: &Client, command: &Mqtt, format: Format) -> Result<Str
             let truncate = truncate.unwrap_or(if format == Format::Table { TABLE_PAYLOAD } else { u32::MAX });
             let messages = listing.read(client, &format!("retained?filter={}&truncate={truncate}", part(filter)))?;
             let paths = ["topic", "qos", "sender.user", "payload_bytes", "payload_encoding", "payload"];
-            Ok(output::list(&messages, &columns(&paths), format))
+            Ok(listing.view.show(&messages, &paths, format))
         }
         Mqtt::DeleteRetained { filter, vhost } => {
             let answer =
@@ -134,14 +141,14 @@ impl Named {
     }
 }
 
-fn list_sessions(mut sessions: Vec<Value>, format: Format) -> String {
+fn list_sessions(mut sessions: Vec<Value>, view: &View, format: Format) -> String {
     if format == Format::Table {
         for time in sessions.iter_mut().filter_map(|session| session.get_mut("expires_at")) {
             *time = json!(time.as_u64().map(utc));
         }
     }
     let paths = ["client_id", "user", "connected", "node", "subscription_count", "messages", "expires_at"];
-    output::list(&sessions, &columns(&paths), format)
+    view.show(&sessions, &paths, format)
 }
 
 /// CSV and tabs can hold only one list, so they have just the subscriptions.

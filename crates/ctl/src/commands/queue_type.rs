@@ -22,7 +22,8 @@ pub(crate) struct SetType {
     /// Change all queues whose names match this regular expression; streams are skipped
     #[arg(long, conflicts_with = "name")]
     pattern: Option<String>,
-    #[arg(long, default_value = "/")]
+    /// The virtual host
+    #[arg(long, short = 'p', default_value = "/")]
     vhost: String,
 }
 

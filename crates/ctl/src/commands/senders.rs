@@ -4,13 +4,11 @@ use anyhow::Result;
 use clap::Subcommand;
 use serde_json::json;
 
+use super::message_view::Bodies;
 use crate::{
     client::{Client, part},
     output::{self, Format, columns, items},
 };
-
-/// The part of a body that a table shows. Unit: bytes.
-const TABLE_BODY: usize = 60;
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Keys {
@@ -19,7 +17,10 @@ pub(crate) enum Keys {
     /// Creates a new signing key; existing keys remain valid for verification
     Rotate,
     /// Deletes an old key, which makes its signatures unverifiable
-    Delete { id: String },
+    Delete {
+        /// The key's id
+        id: String,
+    },
 }
 
 pub(super) fn keys(client: &Client, command: &Keys, format: Format) -> Result<String> {
@@ -32,10 +33,9 @@ pub(super) fn keys(client: &Client, command: &Keys, format: Format) -> Result<St
 }
 
 /// Lists the first ready messages of the queue at that path.
-pub(super) fn peek(client: &Client, queue: &str, count: u16, format: Format) -> Result<String> {
-    let truncate = if format == Format::Table { format!("&truncate={TABLE_BODY}") } else { String::new() };
-    let seen = client.get(&format!("quorate/{queue}/messages?count={count}{truncate}"))?;
+pub(super) fn peek(client: &Client, queue: &str, count: u16, bodies: &Bodies, format: Format) -> Result<String> {
+    let seen = client.get(&format!("quorate/{queue}/messages?count={count}&truncate={}", bodies.bytes_max(format)))?;
     let paths = ["sender.user", "sender.backend", "sender.hop", "exchange", "routing_key", "payload_bytes", "payload"];
     let messages = items(&seen["messages"]);
-    Ok(output::list(&messages[..messages.len().min(count.into())], &columns(&paths), format))
+    Ok(bodies.show(&messages[..messages.len().min(count.into())], &paths, format))
 }

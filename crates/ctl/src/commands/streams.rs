@@ -9,6 +9,8 @@ use crate::{
     client::{Client, part},
     output::{self, Format, columns},
     tracking::{List, OFFSETS, PUBLISHING_IDS},
+    units,
+    view::View,
 };
 
 #[derive(Clone, Debug, Subcommand)]
@@ -27,8 +29,10 @@ pub(crate) enum Streams {
     SetOffset {
         #[command(flatten)]
         stream: Named,
+        /// The name of the consumer or publisher
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         reference: String,
+        /// The offset to store
         offset: u64,
     },
     /// Deletes a stored offset
@@ -56,15 +60,19 @@ pub(crate) enum Streams {
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Within {
     /// Only those in this virtual host
-    #[arg(long)]
+    #[arg(long, short = 'p')]
     vhost: Option<String>,
+    #[command(flatten)]
+    view: View,
 }
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Named {
+    /// The stream's name
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     name: String,
-    #[arg(long, default_value = VHOST)]
+    /// The virtual host
+    #[arg(long, short = 'p', default_value = VHOST)]
     vhost: String,
 }
 
@@ -72,6 +80,7 @@ pub(crate) struct Named {
 pub(crate) struct Entry {
     #[command(flatten)]
     stream: Named,
+    /// The name of the consumer or publisher
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     reference: String,
     /// The reference is the hash of an entry that has no name
@@ -87,15 +96,16 @@ pub(super) fn act(client: &Client, command: &Streams, format: Format) -> Result<
             queues.retain(|queue| queue["type"] == "stream");
             let paths =
                 ["vhost", "name", "messages", "message_bytes", "first_offset", "next_offset", "consumers", "leader"];
-            return show(&queues, &paths);
+            return Ok(within.view.show(&queues, &paths, format));
         }
         Streams::Publishers(within) => {
             let paths = ["queue.vhost", "queue.name", "reference", "published", "confirmed", "connection_details.name"];
-            return show(&within.list(client, "stream/publishers")?, &paths);
+            return Ok(within.view.show(&within.list(client, "stream/publishers")?, &paths, format));
         }
         Streams::Consumers(within) => {
             let all = consumers(&within.list(client, "consumers")?, &within.list(client, "stream/consumers")?);
-            return show(&all, &["vhost", "stream", "name", "protocol", "state", "offset", "offset_lag", "connection"]);
+            let paths = ["vhost", "stream", "name", "protocol", "state", "offset", "offset_lag", "connection"];
+            return Ok(within.view.show(&all, &paths, format));
         }
         Streams::Offsets(Named { name, vhost }) => {
             return show(&OFFSETS.read(client, vhost, name)?, &["name", "hash", "offset", "offset_lag"]);
@@ -114,6 +124,7 @@ pub(super) fn act(client: &Client, command: &Streams, format: Format) -> Result<
                 None => json!({"partitions": partitions}),
             };
             body["arguments"] = serde_json::from_str(arguments).context("arguments is not JSON")?;
+            units::resolve(&mut body["arguments"]);
             client.put(&stream.super_stream(), &body)?;
         }
         Streams::DeleteSuper(stream) => client.delete(&stream.super_stream(), None)?,

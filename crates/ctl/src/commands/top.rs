@@ -34,9 +34,14 @@ pub(crate) struct Top {
     /// Only queues whose names contain this text
     #[arg(long, default_value = "", hide_default_value = true)]
     filter: String,
-    /// Refresh interval in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    /// Refresh interval, in seconds or such as 1m
+    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = interval)]
     every: u64,
+}
+
+fn interval(text: &str) -> Result<u64, String> {
+    let seconds = crate::units::seconds(text)?;
+    (1..=3600).contains(&seconds).then_some(seconds).ok_or_else(|| "it must be from 1s to 1h".to_owned())
 }
 
 /// By what the queues are sorted; the largest come first, but names from A to Z.
