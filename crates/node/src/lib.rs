@@ -6,6 +6,7 @@ mod addresses;
 mod backup;
 mod bootstrap;
 mod certificates;
+mod command_line;
 mod config;
 mod data_dir;
 mod front;
@@ -35,15 +36,18 @@ mod token;
 mod upgrade;
 mod version;
 
-use std::{env, process::ExitCode};
+use std::{env, ffi::OsString, process::ExitCode};
 
 use clap::{
-    CommandFactory, Parser, Subcommand,
+    CommandFactory, FromArgMatches, Parser, Subcommand,
     error::{ContextKind, ContextValue},
 };
 
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version = version::text(), about = "A clustered AMQP broker with Raft-replicated queues")]
+#[command(
+    after_help = "RabbitMQ's tools are built in: run `quorate rabbitmqctl help`, `quorate rabbitmq-diagnostics help`, and so on."
+)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -93,7 +97,7 @@ pub fn main() -> ExitCode {
     if let Some((program, arguments)) = ctl::compat::called_as(env::args_os()) {
         return ctl::compat::run(program, &arguments);
     }
-    let command = Cli::try_parse().unwrap_or_else(|error| without_secrets(error).exit()).command;
+    let command = parse(env::args_os().collect()).unwrap_or_else(|error| error.exit()).command;
     if !matches!(command, Command::Server(_) | Command::Ctl(_)) {
         // They open stores, or thousands of connections. A node shares out what it gets.
         open_files::raise();
@@ -119,13 +123,24 @@ pub fn main() -> ExitCode {
         Command::ScaleDown(args) => args.run(),
         Command::CreateSecrets(args) => args.run(),
         Command::HelmTest(args) => runtime().and_then(|runtime| runtime.block_on(args.run())),
-        Command::Completions(args) => Ok(args.run(Cli::command())),
-        Command::Man(args) => args.run(Cli::command()),
+        Command::Completions(args) => Ok(args.run(self::command())),
+        Command::Man(args) => args.run(self::command()),
     };
     result.unwrap_or_else(|error| {
         logging::report(&error);
         ExitCode::FAILURE
     })
+}
+
+fn command() -> clap::Command {
+    command_line::with_backup_commands(Cli::command())
+}
+
+fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
+    let command = command();
+    let words = command_line::forwarded(&command, words);
+    let parsed = command.try_get_matches_from(&words).and_then(|matches| Cli::from_arg_matches(&matches));
+    parsed.map_err(|error| without_secrets(command_line::with_hint(error, &words)))
 }
 
 /// Removes passwords from the URLs that a usage error quotes, since such errors end up in logs.
