@@ -24,7 +24,7 @@ const SYNC_WINDOW_S: u64 = 300;
 /// The counters whose growth is a problem, each with its window in seconds, what the node has done, and to what.
 const COUNTERS: [(Kind, &str, u64, &str, &str); 5] = [
     (DISK_DAMAGED, "quorate_replication_damaged_entries_total", 3600, "found damage in", "stored record"),
-    (DEAD_LETTERS_LOST, "quorate_dead_letters_dropped_total", 600, "dropped", "unroutable dead letter"),
+    (DEAD_LETTERS_LOST, "quorate_dead_letters_dropped_total", 600, "dropped", "dead letter"),
     (PUBLISHES_REFUSED, "quorate_messages_refused_total", 300, "refused", "published message"),
     (
         CLIENTS_TURNED_AWAY,

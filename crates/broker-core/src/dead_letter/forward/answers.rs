@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use metadata::Queue;
 use queue::Command;
 use replication::ChunkReplies;
 use tokio::time::Instant;
@@ -67,6 +68,8 @@ impl Worker {
                     metrics::dead_lettered(reason, from());
                     self.retries.delivered(source.queue);
                 }
+                // The dead letters of MQTT's state are wills, and nobody has to subscribe to one.
+                Fate::Dropped if backend.metadata.read().queue_by_id(source.queue).is_some_and(Queue::is_state) => {}
                 Fate::Dropped => metrics::dead_letter_dropped(reason, from()),
                 Fate::Failed => {
                     self.retries.add(now, source, number);
