@@ -85,7 +85,8 @@ test("a wrong password is told, and the right one shows that the cluster is well
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByText("Wrong user name or password").waitFor();
   await signIn(page, cluster.url("n1"));
-  await page.getByRole("heading", { name: "All is well" }).waitFor();
+  // The nodes report to each other every five seconds.
+  await page.getByRole("heading", { name: "All is well" }).waitFor({ timeout: 25_000 });
   expect(await page.locator(".card.node").count()).toBe(3);
   await page.reload();
   await page.getByRole("heading", { name: "All is well" }).waitFor();
@@ -195,7 +196,7 @@ test("a queue changes its group, and the proposed moves are applied", { timeout:
   await moved();
   await visit(page, ["queues", "/", "crowded-a"]);
   await page.getByText("1, for 3 replicas").waitFor();
-  await page.getByRole("button", { name: "Change group…" }).click();
+  await page.getByRole("button", { name: "Change Raft group…" }).click();
   await page.getByRole("dialog").getByLabel("Destination").selectOption('{"group":2}');
   await confirm();
   expect(await groupOf("crowded-a")).toBe(2);
@@ -288,6 +289,77 @@ test("a quota is set, shown with its usage, and removed", async () => {
   }
 });
 
+test("a full quota is named on the overview and on the connection that it blocks", { timeout: 60_000 }, async () => {
+  await cluster.api("PUT", "vhosts/tenant", {});
+  await cluster.api("PUT", "permissions/tenant/guest", { configure: ".*", write: ".*", read: ".*" });
+  await cluster.api("PUT", "vhost-limits/tenant/max-stored-bytes", { value: 50_000 });
+  const name = "Shop.Billing.Contracts.Invoices:InvoiceIssued".repeat(2);
+  const client = await connect(cluster.amqp("n2", "tenant"), { clientProperties: { connection_name: name } });
+  const blocked = new Promise((resolve) => client.on("blocked", resolve));
+  const closed = new Promise((resolve) => client.on("close", resolve));
+  const channel = await client.createChannel();
+  for (const queue of [name, `${name}_error`]) await channel.assertQueue(queue);
+  for (let at = 0; at < 8; at++) channel.sendToQueue(name, Buffer.alloc(10_000));
+  await blocked;
+
+  await page.setViewportSize({ width: 1366, height: 850 });
+  await visit(page, []);
+  await page.getByRole("heading", { name: "The cluster has errors" }).waitFor();
+  await expectAccessible(page, "a full quota");
+  await picture("full-quota");
+  await page.getByRole("link", { name: /'tenant' uses .* quota max-stored-bytes .* publishers are blocked/ }).click();
+  await page.getByRole("cell", { name: /^messages: / }).waitFor();
+  await visit(page, ["connections"]);
+  await page.getByRole("row", { name: /blocked.*the limit max-stored-bytes/ }).waitFor();
+  await expectFitting("connections");
+  await visit(page, ["events"]);
+  await page.getByText("Set the limit max-stored-bytes of virtual host tenant.").waitFor();
+  await picture("events");
+  await visit(page, ["queues"], "?name=Shop");
+  await page.getByRole("link", { name: `${name}_error` }).waitFor();
+  await expectFitting("queues");
+  await page.setViewportSize({ width: 390, height: 850 });
+  await page.getByRole("columnheader", { name: "Ready" }).waitFor();
+  await expectFitting("queues");
+  await page.setViewportSize({ width: 1300, height: 850 });
+  await cluster.api("DELETE", "vhosts/tenant");
+  await closed;
+});
+
+/** A list needs no scrolling sideways, and none of its names is cut. */
+async function expectFitting(list: string): Promise<void> {
+  await picture(`${list}-${page.viewportSize()?.width}`);
+  const excess = await page.getByRole("region", { name: list, exact: true }).evaluate((region) => {
+    return Math.max(...[region, ...region.querySelectorAll(".name")].map((one) => one.scrollWidth - one.clientWidth));
+  });
+  expect(excess, list).toBe(0);
+}
+
+test("a held message group is shown with its holder", async () => {
+  const client = await connect(cluster.amqp("n2"));
+  const channel = await client.createConfirmChannel();
+  await channel.assertQueue("grouped", {
+    arguments: { "x-message-groups": "ordered", "x-group-key": "header:customer" },
+  });
+  for (let at = 0; at < 5; at++)
+    channel.sendToQueue("grouped", Buffer.from("m"), { messageId: `m-${at}`, headers: { customer: "<b>acme</b>" } });
+  await channel.waitForConfirms();
+  await channel.prefetch(1);
+  await new Promise((resolve) => void channel.consume("grouped", resolve, { consumerTag: "slow" }));
+  await channel.consume("grouped", () => undefined, { consumerTag: "idle" });
+
+  await visit(page, ["queues", "/", "grouped"]);
+  await page.getByText("so 1 idle consumer cannot take them").waitFor();
+  const row = (table: string, name: RegExp) => page.getByRole("region", { name: table }).getByRole("row", { name });
+  await row("Held message groups", /^<b>acme<\/b> slow .* 4$/).waitFor();
+  await row("Oldest unacknowledged messages", /^slow .* m-0 grouped$/).waitFor();
+  await page.locator(".features").getByText("message groups").waitFor();
+  await expectAccessible(page, "a held message group");
+  await picture("held-group");
+  await client.close();
+  await cluster.api("DELETE", "queues/%2F/grouped");
+});
+
 test("a shovel is added, shows why it fails, and is stopped and deleted", async () => {
   await visit(page, ["links"]);
   await act("Add a shovel…", {
@@ -302,7 +374,7 @@ test("a shovel is added, shows why it fails, and is stopped and deleted", async 
   const table = page.getByRole("region", { name: "links", exact: true });
   expect(await table.evaluate((element) => element.scrollWidth - element.clientWidth)).toBe(0);
   await visit(page, []);
-  await page.getByRole("link", { name: "1 link has failed." }).click();
+  await page.getByRole("link", { name: /^Shovel .* has failed: .*vhost nowhere not found/ }).click();
   await act("Stop…", {});
   await row.getByText("an operator has stopped it").waitFor();
   await act("Delete…", {});

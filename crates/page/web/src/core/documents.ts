@@ -217,6 +217,7 @@ export interface Connection {
   user: string;
   node: string;
   state: string;
+  blocked_reason?: string;
   protocol: string;
   ssl: boolean;
   ssl_protocol?: string | null;

@@ -30,6 +30,8 @@ const LABELS = [
   ["delivery-limit", "delivery limit"],
   ["max-priority", "priority"],
   ["single-active-consumer", "single active"],
+  ["message-groups", "message groups"],
+  ["message-deduplication", "deduplication"],
   ["alternate-exchange", "alternate exchange"],
 ] as const;
 
@@ -53,7 +55,9 @@ export function features(of: Declared): Feature[] {
 }
 
 function detail(source: string, key: string, value: unknown): string[] {
-  return value === undefined || value === false ? [] : [`${source} ${key}: ${meaning(key, value) ?? text(value)}`];
+  return value === undefined || value === false || (key.endsWith("message-groups") && value === "none")
+    ? []
+    : [`${source} ${key}: ${meaning(key, value) ?? text(value)}`];
 }
 
 /** Describes the limits in force for a stream. Unlike for queues, a policy overrides an argument. */

@@ -50,11 +50,11 @@ export function destinations(group: number, size: number, shards: readonly Shard
   return [
     ...others.map(({ id, replicas, queues }): [string, string] => [
       JSON.stringify({ group: id }),
-      `Group ${id}: ${plural(replicas, "replica")}, ${plural(queues, "queue")}`,
+      `Raft group ${id}: ${plural(replicas, "replica")}, ${plural(queues, "queue")}`,
     ]),
     ...SIZES.filter((replicas) => replicas !== size).map((replicas): [string, string] => [
       JSON.stringify({ replicas }),
-      `Any group with ${plural(replicas, "replica")}`,
+      `Any Raft group with ${plural(replicas, "replica")}`,
     ]),
   ];
 }

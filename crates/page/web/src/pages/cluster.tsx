@@ -35,7 +35,7 @@ export function Cluster() {
       <Loaded of={cluster}>
         {(data) => (
           <>
-            <Health cluster={cluster} nodes={nodes} />
+            <Health cluster={data} />
             <LostMessages disks={disks} />
             {administrates() && (
               <div class="tools">
@@ -90,7 +90,7 @@ function NodeCard({ member, state, node, done }: NodeCardProps) {
         <Line label="Open files" value={`${count(node.fd_used)} of ${count(node.fd_total)}`} />
       )}
       <Line label={member.state === "leaving" ? "Replicas left" : "Replicas"} value={count(member.replicas)} />
-      <Line label="Leader of" value={plural(member.leads.length, "group")} />
+      <Line label="Leader of" value={plural(member.leads.length, "Raft group")} />
       <Line label="Address" value={member.address} />
       {member.zone !== undefined && <Line label="Zone" value={member.zone} />}
       {node?.product_version !== undefined && <Line label="Version" value={node.product_version} />}
@@ -185,11 +185,11 @@ function Groups({ cluster }: { cluster: Document }) {
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>{plural(cluster.groups.length, "Raft group")}</summary>
       <Table<Group>
-        label="Groups"
+        label="Raft groups"
         items={cluster.groups}
         id={(group) => String(group.id)}
         columns={[
-          { title: "Group", cell: ({ id }) => (id === 0 ? "0 (metadata)" : String(id)) },
+          { title: "Raft group", cell: ({ id }) => (id === 0 ? "0 (metadata)" : String(id)) },
           {
             title: "Leader",
             cell: ({ leader }) => (leader === null ? <span class="bad">none</span> : <Name name={leader} />),

@@ -11,7 +11,7 @@ import { Chart } from "../ui/chart";
 import { Facts, State } from "../ui/facts";
 import { Field } from "../ui/field";
 import { Link, Name } from "../ui/name";
-import { Loaded } from "../ui/notice";
+import { Loaded, Notice } from "../ui/notice";
 import { Pairs } from "../ui/pairs";
 import { Table } from "../ui/table";
 import { CHANNEL_COLUMNS } from "./channels";
@@ -34,6 +34,11 @@ export function Connection({ name }: { name: string }) {
       <Loaded of={connection} what="This connection">
         {(data) => (
           <>
+            {data.blocked_reason !== undefined && (
+              <Notice kind="warning">
+                Its publishes are blocked: <Name name={data.blocked_reason} />.
+              </Notice>
+            )}
             <div class="tools">
               <Close name={name} />
             </div>

@@ -5,7 +5,7 @@ import { Link, Name } from "../ui/name";
 import { type Column, List } from "../ui/table";
 
 const FIELDS =
-  "name,user_provided_name,client_properties.connection_name,vhost,user,node,state,type,protocol,ssl,channels,connected_at,recv_oct_details.rate,send_oct_details.rate";
+  "name,user_provided_name,client_properties.connection_name,vhost,user,node,state,blocked_reason,type,protocol,ssl,channels,connected_at,recv_oct_details.rate,send_oct_details.rate";
 
 /** The name that the client gave, which tells more than its address. */
 export function givenName(connection: Connection): string {
@@ -35,21 +35,42 @@ const COLUMNS: readonly Column<Connection>[] = [
       </>
     ),
   },
-  { title: "State", sort: "state", cell: (connection) => <State state={connection.state} /> },
+  {
+    title: "State",
+    sort: "state",
+    cell: ({ state, blocked_reason: reason }) => (
+      <>
+        <State state={state} />
+        {reason !== undefined && (
+          <small class="wrapped">
+            <Name name={reason} />
+          </small>
+        )}
+      </>
+    ),
+  },
   { title: "User", sort: "user", cell: (connection) => <Name name={connection.user} /> },
   { title: "Virtual host", sort: "vhost", cell: (connection) => <Name name={connection.vhost} /> },
   { title: "Node", sort: "node", cell: (connection) => <Name name={connection.node} /> },
-  { title: "Protocol", sort: "protocol", cell: (connection) => <Name name={connection.protocol} /> },
-  { title: "TLS", sort: "ssl", cell: (connection) => ofSocket(connection, connection.ssl ? "yes" : "no") },
+  {
+    title: "Protocol",
+    sort: "protocol",
+    cell: ({ protocol, ssl }) => (
+      <>
+        <Name name={protocol} />
+        {ssl && <small>TLS</small>}
+      </>
+    ),
+  },
   { title: "Channels", sort: "channels", isNumber: true, cell: (connection) => count(connection.channels) },
   {
-    title: "From client",
+    title: "In",
     sort: "recv_oct_details.rate",
     isNumber: true,
     cell: (connection) => ofSocket(connection, byteRate(connection.recv_oct_details?.rate)),
   },
   {
-    title: "To client",
+    title: "Out",
     sort: "send_oct_details.rate",
     isNumber: true,
     cell: (connection) => ofSocket(connection, byteRate(connection.send_oct_details?.rate)),

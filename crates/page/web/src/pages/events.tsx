@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, request } from "../core/client";
+import { sentence } from "../core/events";
 import { count, time } from "../core/format";
 import { type Outcome, PAUSE_MS, poll } from "../core/live";
 import { ask, here } from "../core/router";
@@ -55,7 +56,9 @@ export function Events() {
   const { query } = here.value;
   const [wanted, kind] = [(query.get("name") ?? "").toLowerCase(), query.get("kind") ?? ""];
   const shown = events.filter(
-    (event) => (kind === "" || event.kind === kind) && JSON.stringify(event).toLowerCase().includes(wanted),
+    (event) =>
+      (kind === "" || event.kind === kind) &&
+      (sentence(event.text) + JSON.stringify(event)).toLowerCase().includes(wanted),
   );
   return (
     <>
@@ -91,7 +94,7 @@ export function Events() {
               cell: (event) => (
                 <>
                   <p class="text">
-                    <Name name={event.text} />
+                    <Name name={sentence(event.text)} />
                     {event.times !== undefined && event.times > 1 && (
                       <span class="quiet"> ({count(event.times)} times)</span>
                     )}
@@ -111,15 +114,22 @@ export function Events() {
 /** The fields of an event, without those that its row shows already. */
 function Details({ event }: { event: Event }) {
   const shown = new Map([
-    ["action", event.text],
     ["user", event.user],
     ["node", event.node],
   ]);
   const fields = Object.entries(event.fields).filter(([key, value]) => shown.get(key) !== value);
-  return (
+  const pairs = (
     <div class="details">
       <Pairs of={Object.fromEntries(fields)} empty="" />
     </div>
+  );
+  // The sentence of a change has its names. Those of other events are in their fields.
+  if (event.kind !== "change") return pairs;
+  return (
+    <details>
+      <summary class="quiet">Request</summary>
+      {pairs}
+    </details>
   );
 }
 

@@ -26,7 +26,7 @@ const COLUMNS: readonly Column<Exchange>[] = [
     ),
   },
   { title: "Type", sort: "type", cell: (exchange) => <Name name={exchange.type} /> },
-  { title: "Features", cell: (exchange) => <Features of={exchange} /> },
+  { title: "Features", cell: (exchange) => <Features of={exchange} isBrief /> },
   {
     title: "In",
     sort: "message_stats.publish_in_details.rate",

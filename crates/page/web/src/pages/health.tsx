@@ -1,19 +1,13 @@
 /** The cluster's health, as Overview and Nodes show it. */
 
-import type { Cluster, LinkStatus, Member, Node, Overview } from "../core/documents";
-import { bytes, duration } from "../core/format";
-import {
-  type CriticalCheck,
-  findings,
-  isLive,
-  isUnreplicated,
-  linkFindings,
-  nodeDaysLeft,
-  shown,
-} from "../core/health";
-import { type Live, PAUSE_MS, useLive } from "../core/live";
+import type { Cluster, Member, Node } from "../core/documents";
+import { bytes, duration, plural } from "../core/format";
+import { isLive, isUnreplicated, nodeDaysLeft, shown } from "../core/health";
+import { type Live, useLive } from "../core/live";
+import { pageOf, type Problems } from "../core/problems";
+import { monitors } from "../core/user";
 import { Meter } from "../ui/meter";
-import { Link } from "../ui/name";
+import { Link, Name } from "../ui/name";
 
 const HEADINGS = {
   error: "The cluster has errors",
@@ -23,46 +17,45 @@ const HEADINGS = {
   loading: "Checking the cluster…",
 } as const;
 
-/** Says that all is well only while every request that could show a fault succeeds. */
-export function Health({ cluster, nodes }: { cluster: Live<Cluster>; nodes: Live<Node[]> }) {
-  const overview = useLive<Pick<Overview, "alarms">>("overview", { columns: "alarms" });
-  const critical = useLive<CriticalCheck>("health/checks/node-is-quorum-critical", undefined, PAUSE_MS, 503);
-  const links = useLive<Pick<LinkStatus, "state">[]>("quorate/links", { columns: "state" });
-  if (cluster.data === undefined) return null;
-  const sources = [cluster, nodes, overview, critical, links];
-  const failure = sources.find(({ error }) => error !== undefined)?.error;
-  const found =
-    cluster.error === undefined
-      ? findings(cluster.data, nodes.data ?? [], overview.data?.alarms ?? [], critical.data)
-      : [];
-  if (links.error === undefined) found.push(...linkFindings(links.data ?? []));
+/** Shows the server's problems. Without `cluster`, which only monitors may see, it says nothing while there are none. */
+export function Health({ cluster }: { cluster?: Cluster }) {
+  const { data, error } = useLive<Problems>("quorate/problems");
+  const found = error === undefined ? (data?.problems ?? []) : [];
+  if (cluster === undefined && found.length === 0) return null;
 
-  let level: keyof typeof HEADINGS = "good";
-  if (found.some(({ kind }) => kind === "error")) level = "error";
-  else if (found.length > 0) level = "warning";
-  else if (failure !== undefined) level = "unknown";
-  else if (sources.some(({ data }) => data === undefined)) level = "loading";
+  let level: keyof typeof HEADINGS = found[0]?.severity ?? "good";
+  if (error !== undefined) level = "unknown";
+  else if (found.length === 0 && data?.unchecked_nodes.length !== 0) level = "loading";
 
-  const { length } = cluster.data.nodes;
+  const length = cluster?.nodes.length;
   return (
     <section class={`state ${level}`} aria-live="polite" data-testid="state">
       <h2>{HEADINGS[level]}</h2>
       {found.length > 0 && (
         <ul>
-          {found.map(({ kind, text, page }) => (
-            <li key={text} class={kind}>
-              {page === undefined ? text : <Link to={[page]}>{text}</Link>}
+          {found.map(({ severity, object, cause, next_step }) => (
+            <li key={cause} class={severity}>
+              {monitors() ? (
+                <Link to={pageOf(object)}>
+                  <Name name={cause} />
+                </Link>
+              ) : (
+                <Name name={cause} />
+              )}{" "}
+              <span class="step">{next_step}</span>
             </li>
           ))}
+          {data !== undefined && data.omitted > 0 && <li>{plural(data.omitted, "more problem")} of these kinds.</li>}
         </ul>
       )}
-      {level === "unknown" && <p>{failure?.message}</p>}
+      {level === "unknown" && <p>{error?.message}</p>}
+      {level === "loading" && data !== undefined && <p>No report yet from {data.unchecked_nodes.join(", ")}.</p>}
       {level === "good" && (
         <p>
           {length === 1
             ? "The node is up. It is the only one, so nothing is replicated."
             : `All ${length} nodes are up, and the cluster can tolerate the loss of any one.`}
-          {length > 1 && cluster.data.groups.some(isUnreplicated) && " Queues with one replica depend on their node."}
+          {length !== 1 && cluster?.groups.some(isUnreplicated) && " Queues with one replica depend on their node."}
         </p>
       )}
     </section>

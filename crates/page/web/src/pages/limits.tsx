@@ -15,6 +15,8 @@ interface Limit {
   name: string;
   value: number | null;
   usage: number | null;
+  /** The bytes of each kind that count against `max-stored-bytes`. */
+  parts?: Record<string, number> | null;
 }
 
 const UNITS = "Sizes are in bytes, and rates per second.";
@@ -27,6 +29,7 @@ export function Limits({ path }: { path: string }) {
     { title: "Limit", isNumber: true, cell: ({ name, value }) => amount(name, value) },
     { title: "Usage", isNumber: true, cell: ({ name, usage }) => amount(name, usage) },
     { title: "Used", isNumber: true, cell: (limit) => <Percentage {...limit} /> },
+    { title: "Used by", cell: ({ parts }) => usedBy(parts ?? {}) },
   ];
   if (administrates()) {
     columns.push({
@@ -88,6 +91,12 @@ function Percentage({ value, usage }: Limit) {
   if (value === null || usage === null || value === 0) return <>–</>;
   const percent = (100 * usage) / value;
   return <Badge kind={percent >= 99 ? "error" : percent > 80 ? "warning" : "plain"}>{count(percent)} %</Badge>;
+}
+
+function usedBy(parts: Record<string, number>): string {
+  const used = Object.entries(parts).filter(([, size]) => size > 0);
+  const title = (part: string): string => part.replace(/^groups/, "message groups").replaceAll("_", " ");
+  return used.map(([part, size]) => `${title(part)}: ${bytes(size)}`).join(", ") || "–";
 }
 
 function amount(name: string, value: number | null): string {

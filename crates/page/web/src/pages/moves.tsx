@@ -14,7 +14,7 @@ import { type Column, Table } from "../ui/table";
 export const MOVE_COLUMNS: Column<QueueName & { from: number; to: number }>[] = [
   { title: "Virtual host", cell: ({ vhost }) => <Name name={vhost} /> },
   { title: "Queue", cell: ({ vhost, name }) => <QueueLink vhost={vhost} name={name} /> },
-  { title: "Group", cell: ({ from, to }) => `${from} → ${to}` },
+  { title: "Raft group", cell: ({ from, to }) => `${from} → ${to}` },
 ];
 
 export function ChangeGroup({ queue, done }: { queue: Queue; done: () => void }) {
@@ -23,11 +23,11 @@ export function ChangeGroup({ queue, done }: { queue: Queue; done: () => void })
   return (
     <>
       <Action
-        label="Change group…"
-        title="Move to another group"
+        label="Change Raft group…"
+        title="Move to another Raft group"
         run={async (form) => {
           const to = await request<{ group: number }>(movePath(queue), { method: "POST", body: form.json("to") });
-          return `${queue.name} is moving to group ${to.group}.`;
+          return `${queue.name} is moving to Raft group ${to.group}.`;
         }}
         done={done}
       >

@@ -20,7 +20,7 @@ export function Overview() {
   return (
     <>
       <h1>Overview</h1>
-      {monitors() && <Nodes />}
+      {monitors() ? <Nodes /> : <Health />}
       <Loaded of={overview}>{(data) => <Figures data={data} />}</Loaded>
     </>
   );
@@ -33,7 +33,7 @@ function Nodes() {
     <Loaded of={cluster}>
       {(data) => (
         <>
-          <Health cluster={cluster} nodes={nodes} />
+          <Health cluster={data} />
           <section class="cards" aria-label="Nodes">
             {data.nodes.map((member) => {
               const state = stateOf(member, cluster);
@@ -48,7 +48,7 @@ function Nodes() {
                   {state !== "down" && <Resources node={nodes.data?.find(({ name }) => name === member.name)} />}
                   <Line
                     label="Leader of"
-                    value={`${count(member.leads.length)} of ${count(data.groups.length)} groups`}
+                    value={`${count(member.leads.length)} of ${count(data.groups.length)} Raft groups`}
                   />
                 </article>
               );

@@ -174,6 +174,8 @@ function Preview({ draft, isOperator }: { draft: Draft; isOperator: boolean }) {
     return () => stop.abort();
   }, [asked]);
 
+  // A form without settings is not wrong yet.
+  if (Object.keys(calm.definition ?? {}).length === 0) return null;
   if (error !== undefined) return <Notice kind="warning">No preview: {error}</Notice>;
   if (preview === undefined) return null;
   return (

@@ -6,6 +6,7 @@ import { age, bytes, count, plural, rate, time } from "../core/format";
 import { type Live, useLive } from "../core/live";
 import { date } from "../core/meaning";
 import { progress } from "../core/moves";
+import type { Progress } from "../core/problems";
 import { go } from "../core/router";
 import { levels, rates } from "../core/samples";
 import { offsets } from "../core/streams";
@@ -24,6 +25,7 @@ import { Consumers } from "./consumers";
 import { LostOfQueue } from "./disks";
 import { Messages } from "./messages";
 import { ChangeGroup } from "./moves";
+import { Reasons, Unacknowledged } from "./progress";
 import { Publish } from "./publish";
 import { Search } from "./search";
 import { StateQueue } from "./state-queue";
@@ -32,7 +34,13 @@ import { StreamDetails } from "./stream";
 const HISTORY = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
 
 export function Queue({ vhost, name }: { vhost: string; name: string }) {
-  const queue = useLive<Document>(path`queues/${vhost}/${name}`, HISTORY);
+  const live = useLive<Document>(path`queues/${vhost}/${name}`, HISTORY);
+  const progress = useLive<Progress>(path`quorate/queues/${vhost}/${name}/progress`);
+  const reload = (): void => {
+    live.reload();
+    progress.reload();
+  };
+  const queue = { ...live, reload };
   const bindings = useLive<Binding[]>(path`queues/${vhost}/${name}/bindings`, undefined, 15_000);
   const kind = queue.data?.type === "stream" ? "stream" : "queue";
   return (
@@ -54,9 +62,6 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                 counts below may be out of date.
               </Notice>
             )}
-            {data.paused === true && (
-              <Notice kind="warning">Deliveries are paused. Publishing and expiry continue.</Notice>
-            )}
             <LostOfQueue vhost={vhost} name={name} done={queue.reload} />
             {data.role === "mqtt-state" ? (
               <>
@@ -67,6 +72,11 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
               <>
                 <Actions queue={data} live={queue} />
                 <Numbers queue={data} />
+                <Loaded of={progress}>{(found) => <Reasons of={found} />}</Loaded>
+                {kind === "queue" && !data.exclusive && (
+                  <Search key={path`${vhost}/${name}`} queue={data} changed={queue.reload} />
+                )}
+                <Messages queue={data} />
                 <Curves queue={data} />
                 <About queue={data} />
                 {kind === "stream" ? (
@@ -74,6 +84,7 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                 ) : (
                   <Consumers of={data.consumer_details ?? []} total={data.consumers} />
                 )}
+                {progress.data !== undefined && <Unacknowledged of={progress.data} />}
                 <Loaded of={bindings}>
                   {(list) => (
                     <Bindings
@@ -83,10 +94,6 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                     />
                   )}
                 </Loaded>
-                <Messages queue={data} />
-                {kind === "queue" && !data.exclusive && (
-                  <Search key={path`${vhost}/${name}`} queue={data} changed={queue.reload} />
-                )}
               </>
             )}
           </>
@@ -275,10 +282,10 @@ function About({ queue }: { queue: Document }) {
           ["Policy", policy ? policyLink(policy) : "none"],
           operator ? ["Operator policy", policyLink(operator)] : undefined,
           queue.group !== undefined && [
-            "Group",
+            "Raft group",
             `${queue.group}, for ${plural(queue.group_size ?? members.length, "replica")}`,
           ],
-          queue.move !== undefined && ["Moving", `to group ${queue.move.to}: ${progress(queue.move)}`],
+          queue.move !== undefined && ["Moving", `to Raft group ${queue.move.to}: ${progress(queue.move)}`],
           [
             "Replicas",
             <>

@@ -61,12 +61,21 @@ const COLUMNS: readonly Column<Queue>[] = [
     cell: (queue) => (
       <>
         <QueueLink vhost={queue.vhost} name={queue.name} />
-        <Features of={queue} />
+        <Features of={queue} isBrief />
+        <small class="phone">
+          <Name name={queue.vhost} /> {queue.state !== "running" && <State state={queue.state} />}
+          {queue.type === "stream" && `${count(queue.messages)} retained`}
+        </small>
       </>
     ),
   },
-  { title: "Type", sort: "type", cell: (queue) => (queue.role === "mqtt-state" ? "MQTT state" : queue.type) },
-  { title: "State", sort: "state", cell: (queue) => <State state={queue.state} /> },
+  {
+    title: "Type",
+    sort: "type",
+    isMinor: true,
+    cell: (queue) => (queue.role === "mqtt-state" ? "MQTT state" : queue.type),
+  },
+  { title: "State", sort: "state", isMinor: true, cell: (queue) => <State state={queue.state} /> },
   {
     title: "Ready",
     sort: "backlog.messages_ready",
@@ -79,23 +88,32 @@ const COLUMNS: readonly Column<Queue>[] = [
     isNumber: true,
     cell: (queue) => unlessStream(queue, queue.messages_unacknowledged),
   },
-  { title: "Total", sort: "messages", isNumber: true, cell: (queue) => count(queue.messages) },
-  { title: "Oldest", sort: "head_message_age", isNumber: true, cell: (queue) => age(queue.head_message_age) },
+  { title: "Total", sort: "messages", isMinor: true, isNumber: true, cell: (queue) => count(queue.messages) },
+  {
+    title: "Oldest",
+    isMinor: true,
+    sort: "head_message_age",
+    isNumber: true,
+    cell: (queue) => age(queue.head_message_age),
+  },
   {
     title: "In",
+    isMinor: true,
     sort: "message_stats.publish_details.rate",
     isNumber: true,
     cell: (queue) => rate(queue.message_stats?.publish_details?.rate ?? 0),
   },
   {
     title: "Out",
+    isMinor: true,
     sort: "message_stats.deliver_get_details.rate",
     isNumber: true,
     cell: (queue) => rate(queue.message_stats?.deliver_get_details?.rate ?? 0),
   },
-  { title: "Consumers", sort: "consumers", isNumber: true, cell: (queue) => count(queue.consumers) },
+  { title: "Consumers", isMinor: true, sort: "consumers", isNumber: true, cell: (queue) => count(queue.consumers) },
   {
     title: "Policy",
+    isMinor: true,
     sort: "policy",
     cell: ({ policy }) =>
       policy === null || policy === undefined || policy === "" ? <span class="quiet">–</span> : <Name name={policy} />,
@@ -104,6 +122,7 @@ const COLUMNS: readonly Column<Queue>[] = [
 
 const VHOST: Column<Queue> = {
   title: "Virtual host",
+  isMinor: true,
   sort: "vhost",
   cell: (queue) => (
     <Link to={["queues"]} query={{ vhost: queue.vhost }}>

@@ -20,8 +20,8 @@ const REASONS = { queues: "queue count", message_rate: "message rate", bytes: "s
 export function AddGroups({ done }: { done: () => void }) {
   return (
     <Action
-      label="Add groups…"
-      title="Add shard groups"
+      label="Add Raft groups…"
+      title="Add Raft groups for queues"
       run={async (form) => {
         const body = { count: form.number("count"), replicas: form.number("replicas") };
         return (await request<{ answer: string }>("cluster/shards", { method: "PUT", body })).answer;
@@ -31,9 +31,9 @@ export function AddGroups({ done }: { done: () => void }) {
       <Choice name="replicas" label="Replicas" options={SIZES.map(String)} value="3" />
       <Field
         name="count"
-        label="Total number of groups of this size"
+        label="Total number of Raft groups of this size"
         type="number"
-        hint="Groups cannot be removed."
+        hint="Raft groups cannot be removed."
         required
       />
     </Action>

@@ -1,11 +1,12 @@
 import { type Declared, features } from "../core/features";
 import { visible } from "./name";
 
-/** A badge for each notable property of a queue or exchange. Its tooltip has the values. */
-export function Features({ of }: { of: Declared }) {
+/** A badge for each notable property of a queue or exchange. Its tooltip has the values. A list leaves "durable" out. */
+export function Features({ of, isBrief = false }: { of: Declared; isBrief?: boolean }) {
+  const shown = features(of).filter(({ label }) => !isBrief || label !== "durable");
   return (
     <span class="features">
-      {features(of).map(({ label, details }) => (
+      {shown.map(({ label, details }) => (
         <span key={label} class="badge" title={details.length === 0 ? undefined : details.map(visible).join("\n")}>
           {label}
         </span>

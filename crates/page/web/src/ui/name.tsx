@@ -12,13 +12,12 @@ export function visible(name: string): string {
   );
 }
 
+/** In a table, a longer name may take several lines. None is cut, since names often differ only at their ends. */
+const UNBROKEN_MAX = 16;
+
 export function Name({ name, empty = "(no name)" }: { name: string; empty?: string }) {
   if (name === "") return <span class="quiet">{empty}</span>;
-  return (
-    <bdi class="name" title={name.length > 40 ? visible(name) : undefined}>
-      {visible(name)}
-    </bdi>
-  );
+  return <bdi class={name.length > UNBROKEN_MAX ? "name long" : "name"}>{visible(name)}</bdi>;
 }
 
 interface LinkProps {

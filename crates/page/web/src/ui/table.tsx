@@ -14,6 +14,8 @@ export interface Column<T> {
   /** The field by which the server sorts; without it the column cannot be sorted by. */
   sort?: string;
   isNumber?: boolean;
+  /** Whether a phone leaves the column out. */
+  isMinor?: boolean;
   /** Whether only those hear the title who do not see the column. */
   isUntitled?: boolean;
 }
@@ -44,7 +46,7 @@ export function Table<T>({ label, columns, items, id, empty = "There are none.",
           {items.map((item) => (
             <tr key={id(item)}>
               {columns.map((column) => (
-                <td key={column.title} class={column.isNumber ? "number" : undefined}>
+                <td key={column.title} class={classOf(column)}>
                   {column.cell(item)}
                 </td>
               ))}
@@ -56,9 +58,13 @@ export function Table<T>({ label, columns, items, id, empty = "There are none.",
   );
 }
 
+function classOf<T>({ isNumber = false, isMinor = false }: Column<T>): string {
+  return `${isNumber ? "number" : ""} ${isMinor ? "minor" : ""}`.trim();
+}
+
 function Head<T>({ column, sorted }: { column: Column<T>; sorted: TableProps<T>["sorted"] }) {
   const { title, sort, isNumber = false } = column;
-  const kind = isNumber ? "number" : undefined;
+  const kind = classOf(column);
   if (sorted === undefined || sort === undefined) {
     return (
       <th scope="col" class={kind}>
