@@ -1,0 +1,357 @@
+"""Causes each problem and each reason why messages wait on real nodes, and reads it back."""
+
+import contextlib
+import ctypes
+import mmap
+import os
+import socket
+import subprocess
+import threading
+import time
+
+import pika
+import pytest
+
+from brokers import HOST, PORTS, TIMEOUT_S, Broker, until
+from sites import Site
+
+slow = pytest.mark.slow
+SHIM = os.environ.get("QUORATE_SHIM")
+needs_shim = pytest.mark.skipif(not SHIM, reason="QUORATE_SHIM does not name the library of cluster-tests/shim")
+DAY_NS = 86_400 * 10**9
+
+
+def nodes(cluster):
+    return [Broker(cluster.ports[name]["http"], cluster.ports[name]["amqp"]) for name in cluster.processes]
+
+
+def problems(broker, kind, login="guest:guest"):
+    return [one for one in broker.api("GET", "quorate/problems", login=login)["problems"] if one["kind"] == kind]
+
+
+def problem(broker, kind, text, seconds=TIMEOUT_S):
+    """Waits for a problem whose cause has that text."""
+    found = until(
+        lambda: [one for one in problems(broker, kind) if text in one["cause"]],
+        lambda: (kind, text, broker.api("GET", "quorate/problems")),
+        seconds,
+    )
+    return found[0]
+
+
+def progress(site, broker=None, login="guest:guest"):
+    return (broker or site.broker).api("GET", f"quorate/queues/{site.name}/q/progress", login=login)
+
+
+def waits_for(site, *kinds):
+    """Waits until every node gives exactly these reasons for the queue `q`."""
+
+    def reasons():
+        return {tuple(one["kind"] for one in progress(site, node)["reasons"]) for node in nodes(site.broker)}
+
+    until(lambda: reasons() == {kinds}, reasons)
+    return progress(site)
+
+
+def consume(channel, tag, **arguments):
+    channel.basic_consume("q", lambda *_: None, consumer_tag=tag, arguments=arguments)
+
+
+def test_a_queue_names_what_holds_its_messages_back(near):
+    near.queue("q")
+    waits_for(near)
+    near.send("q", range(3), message_id="m")
+    waits_for(near, "no_consumer")
+    with near.channel() as channel:
+        consume(channel, "picky", **{"x-selector": "region = 'eu'"})
+        waits_for(near, "no_selector_matches")
+        channel.basic_cancel("picky")
+        channel.basic_qos(prefetch_count=2)
+        consume(channel, "slow")
+        held = waits_for(near, "prefetch_full")["unacknowledged"]
+        assert [(one["holder"]["consumer_tag"], one["message_id"]) for one in held] == [("slow", "m")] * 2
+        near.broker.api("PUT", f"queues/{near.name}/q/pause")
+        waits_for(near, "paused", "prefetch_full")
+        shown = near.broker.ctl("queues", "show", "q", "--vhost", near.name).stdout
+        assert "Deliveries are paused" in shown
+        assert "slow at 127.0.0.1" in shown
+
+
+def test_a_queue_in_the_memory_of_one_node_is_explained_by_all(near):
+    with near.channel() as channel:
+        channel.queue_declare("q")
+        near.send("q", range(3))
+        channel.basic_get("q")
+        [held] = waits_for(near, "no_consumer")["unacknowledged"]
+        assert held["holder"] == {"consumer_id": None, "node": "n1"}
+        channel.basic_qos(prefetch_count=1, global_qos=True)
+        consume(channel, "shared")
+        waits_for(near, "no_credit")
+
+
+def test_delayed_messages_are_a_reason(near):
+    near.queue("q")
+    near.send("q", range(2), headers={"x-opt-delivery-time": int(time.time() + 3600) * 1000})
+    assert "2 messages. The first is due in 59 minutes" in waits_for(near, "delayed")["reasons"][0]["cause"]
+
+
+def test_a_held_message_group_is_named_to_those_who_may_read_it(near):
+    near.queue("q", message_groups="ordered", group_key="header:customer")
+    near.send("q", range(5), headers={"customer": "acme"})
+    with near.channel() as channel:
+        channel.basic_qos(prefetch_count=1)
+        consume(channel, "slow")
+        waits_for(near, "prefetch_full")
+        consume(channel, "idle")
+        [group] = waits_for(near, "prefetch_full", "message_group_held")["held_groups"]
+        assert (group["message"]["message_group"], group["waiting"]) == ("acme", 4)
+        assert group["message"]["holder"]["consumer_tag"] == "slow"
+
+        near.tag_user("management")
+        near.broker.api("PUT", f"permissions/{near.name}/{near.name}", {"configure": "", "write": "", "read": "^$"})
+        for node in nodes(near.broker):
+            until(lambda node=node: node.api("GET", f"permissions/{near.name}/{near.name}")["read"] == "^$")
+            [group] = progress(near, node, near.login)["held_groups"]
+            assert not group["message"].keys() & {"message_group", "routing_key"}
+
+
+def test_a_full_quota_is_shown_to_its_tenant_and_to_no_other(near):
+    cluster, stranger = near.broker, Site(near.broker)
+    near.queue("q")
+    near.send("q", range(9), size=10_000)
+    cluster.api("PUT", f"vhost-limits/{near.name}/max-stored-bytes", {"value": 100_000})
+    problem(cluster, "quota_fills", near.name)
+    cluster.api("PUT", f"vhost-limits/{near.name}/max-stored-bytes", {"value": 50_000})
+    for node in nodes(cluster):
+        assert problem(node, "quota_full", "(messages 88.4 KiB)")["object"] == {"type": "vhost", "name": near.name}
+    assert "so its publishers are blocked" in cluster.ctl("status").stdout
+    for site, count in (near, 1), (stranger, 0):
+        site.tag_user("management")
+        assert len(problems(cluster, "quota_full", site.login)) == count
+    stranger.close()
+
+    def reasons():
+        return [one.get("blocked_reason") for one in cluster.api("GET", f"vhosts/{near.name}/connections")]
+
+    with near.channel() as channel:
+        channel.basic_publish("", "q", b"")
+        until(lambda: any("max-stored-bytes" in (reason or "") for reason in reasons()), reasons)
+        cluster.api("DELETE", f"queues/{near.name}/q/contents")
+        until(lambda: reasons() == [None] and not problems(cluster, "quota_full"), reasons)
+
+
+def test_links_that_forward_nothing_are_problems(near):
+    near.queue("in")
+    near.queue("out", max_length=1, overflow="reject-publish")
+    near.send("in", range(3))
+    near.define("shovel", src_uri=near.local, src_queue="in", dest_uri=near.local, dest_queue="out")
+    problem(near.broker, "link_blocked", near.name)
+    near.define("shovel", src_uri="amqp:///nowhere", src_queue="in", dest_uri=near.local, dest_queue="out")
+    problem(near.broker, "link_failed", "vhost nowhere not found")
+
+
+@slow
+def test_the_problems_of_one_node_are_seen_from_another(new_cluster):
+    with new_cluster(3, "listen.connections_max = 20") as cluster:
+        site, last = Site(cluster), nodes(cluster)[-1]
+        until(lambda: not last.api("GET", "quorate/problems")["unchecked_nodes"])
+        site.queue("q", dead_letter_exchange="nowhere", max_length=1, overflow="reject-publish")
+        with site.channel() as channel:
+            channel.confirm_delivery()
+            channel.basic_publish("", "q", b"")
+            with pytest.raises(pika.exceptions.NackError):
+                channel.basic_publish("", "q", b"")
+            channel.basic_reject(channel.basic_get("q")[0].delivery_tag, requeue=False)
+        problem(last, "publishes_refused", "refused 1 published message")
+        problem(last, "dead_letters_lost", "dropped 1 dead letter")
+
+        with contextlib.ExitStack() as clients:
+            for _ in range(19):
+                clients.enter_context(site.channel())
+            problem(last, "connections_many", "19 of at most 20")
+            for _ in range(5):
+                clients.enter_context(socket.create_connection((HOST, cluster.amqp)))
+            problem(last, "clients_turned_away", "rejected")
+
+        node = cluster.api("GET", f"nodes/{cluster.api('GET', 'overview')['node']}")
+        cluster.ctl("limits", "set-node", "--disk-free", str(node["disk_free"] - 900_000_000)).check_returncode()
+        problem(last, "disk_fills", "of disk left")
+        cluster.ctl("limits", "set-node", "--disk-free", str(node["disk_free"] * 2)).check_returncode()
+        problem(last, "resource_alarm", "is low on disk")
+
+        def is_nearly_full():
+            used = cluster.api("GET", f"nodes/{node['name']}")["mem_used"]
+            cluster.ctl("limits", "set-node", "--memory", str(used * 100 // 95)).check_returncode()
+            return problems(last, "memory_fills")
+
+        until(is_nearly_full)
+
+
+@slow
+def test_missing_nodes_are_problems(new_cluster):
+    with new_cluster(3) as cluster:
+        site = Site(cluster)
+        site.queue("q")
+        cluster.api("POST", "cluster/nodes/n3/drain", {})
+        problem(cluster, "node_not_in_service", "n3 is drained")
+        cluster.kill("n3")
+        assert problem(cluster, "node_down", "n3")["object"] == {"type": "node", "name": "n3"}
+        problem(cluster, "no_spare_node", "would stop if one more node failed")
+        cluster.kill("n2")
+        problem(cluster, "majority_lost", "no majority")
+        waits_for(site, "unavailable")
+
+
+@slow
+def test_a_growing_backlog_is_a_problem(new_cluster):
+    with new_cluster(1) as cluster:
+        site = Site(cluster)
+        for number in range(101):
+            site.queue(f"q{number}", "x")
+        site.send("", [0], "x")
+        until(lambda: cluster.api("GET", "overview")["backlog"].get("messages") == 101)
+        site.send("", range(999), "x")
+        problem(cluster, "backlog_grows", "101000 ready messages")
+
+
+@slow
+def test_a_client_that_is_evicted_is_a_problem(new_cluster):
+    with new_cluster(1) as cluster:
+        site = Site(cluster)
+        site.queue("q")
+        used = cluster.api("GET", "nodes/n1")["mem_used"]
+        cluster.ctl("limits", "set-node", "--memory", str(used * 2)).check_returncode()
+        with pytest.raises(pika.exceptions.ConnectionClosedByBroker):
+            site.send("q", range(used >> 20), size=1 << 20)
+        problem(cluster, "clients_evicted", "disconnected 1 client")
+
+
+@slow
+def test_a_transaction_that_waits_for_a_node_is_a_reason(new_cluster):
+    with new_cluster(3) as cluster:
+        site = Site(cluster)
+        site.queue("q", "x")
+        site.queue("alone", "x", quorum_initial_group_size=1)
+        home = until(lambda: cluster.api("GET", f"queues/{site.name}/alone")["leader"])
+        group = cluster.api("GET", f"queues/{site.name}/q")["group"]
+        other = min(cluster.ports.keys() - {home})
+        cluster.api("PUT", f"cluster/groups/{group}/leader", {"node": other})
+        parameters = pika.ConnectionParameters(HOST, cluster.ports[other]["amqp"], site.name, heartbeat=0)
+        channel = pika.BlockingConnection(parameters).channel()
+        channel.tx_select()
+        channel.basic_publish("x", "", b"", pika.BasicProperties(delivery_mode=2))
+
+        def commit():
+            with contextlib.suppress(pika.exceptions.AMQPError):
+                channel.tx_commit()
+
+        with cluster.paused(home):
+            threading.Thread(target=commit, daemon=True).start()
+            waits_for(site, "prepared_transaction")
+
+
+@slow
+def test_a_certificate_that_expires_is_a_problem(new_cluster, tmp_path):
+    key, certificate = tmp_path / "key.pem", tmp_path / "certificate.pem"
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 5 -subj /CN=localhost"
+    subprocess.run([*request.split(), "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    settings = f'tls.certificate = "{certificate}"\ntls.key = "{key}"\nlisten.amqps = "{HOST}:{next(PORTS)}"'
+    with new_cluster(1, settings + '\nlisten.https = "off"') as cluster:
+        problem(cluster, "certificate_expires", "expires in 4 days")
+
+
+def flip_bytes(cluster, name, pattern, marker):
+    """Damages the files of a stopped node wherever they have the marker."""
+    files = [path for path in (cluster.folder / name).rglob(pattern) if path.is_file() and marker in path.read_bytes()]
+    assert files, list((cluster.folder / name).rglob("*"))
+    for path in files:
+        path.write_bytes(path.read_bytes().replace(marker, bytes(len(marker))))
+
+
+@slow
+def test_a_message_that_the_disk_has_lost_is_a_problem_and_a_reason(new_cluster):
+    with new_cluster(1) as cluster:
+        site, body = Site(cluster), os.urandom(1 << 20)
+        site.queue("q")
+        site.queue("filler")
+        with site.channel() as channel:
+            channel.confirm_delivery()
+            channel.basic_publish("", "q", body)
+            # These push the message out of the write-ahead log.
+            for _ in range(80):
+                channel.basic_publish("", "filler", os.urandom(1 << 20))
+        cluster.stop("n1")
+        flip_bytes(cluster, "n1", "*", body[500_000:500_032])
+        cluster.start()
+        cluster.api("POST", "cluster/disks/scrub", {})
+        problem(cluster, "disk_damaged", "n1")
+        problem(cluster, "messages_lost", "n1")
+        waits_for(site, "repair")
+
+
+@slow
+def test_a_store_that_is_set_aside_is_a_problem(new_cluster):
+    with new_cluster(3) as cluster:
+        cluster.stop("n3")
+        flip_bytes(cluster, "n3", "MANIFEST-*", b"leveldb")
+        cluster.start()
+        problem(cluster, "store_set_aside", "n3")
+
+
+def restart_with_shim(cluster):
+    """Returns the orders of each node: its clock offset in nanoseconds, and its sync delay in microseconds."""
+    orders = {}
+    for name in cluster.ports:
+        cluster.stop(name)
+        path = cluster.folder / f"{name}.orders"
+        path.write_bytes(bytes(mmap.PAGESIZE))
+        with path.open("r+b") as file:
+            orders[name] = (ctypes.c_int64 * 2).from_buffer(mmap.mmap(file.fileno(), 0))
+        cluster.launch(name, LD_PRELOAD=SHIM, QUORATE_FAULTS_SHIM=str(path))
+    cluster.start()
+    return orders
+
+
+@slow
+@needs_shim
+def test_a_wrong_clock_is_a_problem(new_cluster):
+    with new_cluster(3) as cluster:
+        restart_with_shim(cluster)["n3"][0] = 30 * 10**9
+        problem(cluster, "clock_off", "n3")
+
+
+@slow
+@needs_shim
+def test_what_is_overdue_is_a_problem(new_cluster, tmp_path):
+    with new_cluster(1, "storage.scrub_interval_hours = 0\nlimits.consumer_timeout_ms = 0") as cluster:
+        orders, site = restart_with_shim(cluster)["n1"], Site(cluster)
+        cluster.ctl("backup", "create", tmp_path / "backup").check_returncode()
+        cluster.ctl("disks", "scrub", "--wait").check_returncode()
+        site.queue("q")
+        site.send("q", [0])
+        with site.channel() as channel:
+            consume(channel, "slow")
+            orders[0] = 15 * DAY_NS
+            assert problem(cluster, "queue_stuck", "15 days old")["object"]["name"] == "q"
+        problem(cluster, "backup_overdue", "15 days old")
+        problem(cluster, "scrub_overdue", "15 days")
+
+
+@slow
+@needs_shim
+def test_a_slow_disk_is_a_problem_after_five_minutes(new_cluster):
+    with new_cluster(1) as cluster:
+        restart_with_shim(cluster)["n1"][1] = 150_000
+        Site(cluster)
+        problem(cluster, "disk_slow", "over 100 ms", 360)
+
+
+@slow
+@needs_shim
+def test_a_replica_whose_disk_hangs_is_a_problem(new_cluster):
+    with new_cluster(3) as cluster:
+        orders, site = restart_with_shim(cluster)["n3"], Site(cluster)
+        site.queue("q")
+        cluster.api("POST", "cluster/nodes/n3/drain", {})
+        orders[1] = 600 * 10**6
+        until(lambda: site.send("q", [0]) or problems(cluster, "replica_stuck"))
