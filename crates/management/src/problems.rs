@@ -94,6 +94,6 @@ mod tests {
         let rules = fs::read_to_string(path).unwrap();
         let shipped = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ").map(str::to_owned));
         let covered = ALL.iter().flat_map(|kind| kind.of(ProblemObject::Cluster, String::new()).alerts);
-        assert_eq!(shipped.collect::<BTreeSet<_>>(), covered.collect());
+        assert_eq!(shipped.collect::<BTreeSet<_>>(), covered.collect::<BTreeSet<_>>());
     }
 }

@@ -66,11 +66,11 @@ mod tests {
     #[test]
     fn growth_is_forgotten_after_the_window() {
         let mut trail = Trail::of_counter();
-        let mut growth_at = |now_s| {
+        let growth_at = |now_s| {
             trail.push(now_s, 7, 600);
             trail.growth().0
         };
-        assert_eq!([5, 300, 604, 605].map(&mut growth_at), [7, 7, 7, 0]);
+        assert_eq!([5, 300, 604, 605].map(growth_at), [7, 7, 7, 0]);
     }
 
     #[test]

@@ -208,11 +208,11 @@ mod tests {
     #[test]
     fn a_disk_is_slow_while_a_window_has_slow_syncs() {
         let mut watch = Watch::default();
-        let mut is_slow = |(uptime_s, all, fast)| {
+        let is_slow = |(uptime_s, all, fast)| {
             let metric = "quorate_storage_sync_seconds";
             let page = format!("{metric}_bucket{{le=\"0.1\"}} {fast}\n{metric}_count {all}\n");
             check(&mut watch, uptime_s, &page).iter().any(|problem| problem.kind == "disk_slow")
         };
-        assert_eq!([(5, 10, 5), (300, 100, 95), (600, 200, 195)].map(&mut is_slow), [false, true, false]);
+        assert_eq!([(5, 10, 5), (300, 100, 95), (600, 200, 195)].map(is_slow), [false, true, false]);
     }
 }
