@@ -318,3 +318,17 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate }
             exp_annotations: { summary: "The last complete backup is 1d 12h 10m 0s old. Check the job that runs quorate ctl backup create." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_backup_round_timestamp_seconds{job="quorate",instance="a"}', values: '60+60x9 600x10 0x10' }
+      - { series: 'quorate_backup_round_timestamp_seconds{job="quorate",instance="b"}', values: '1x20 0x10' }
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: QuorateRoundOverdue
+      - eval_time: 18m
+        alertname: QuorateRoundOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate }
+            exp_annotations: { summary: "The standby's last round is 8m 0s old. Check the log of quorate ctl backup follow." }
+      - eval_time: 28m
+        alertname: QuorateRoundOverdue

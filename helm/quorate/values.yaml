@@ -41,8 +41,7 @@ auth:
   username: admin
   # Empty: generated, and kept across upgrades.
   password: ""
-  # Name of a Secret with the keys username and password, to use instead of these values. Argo CD and `helm template` cannot read it: if its user
-  # is guest, also set username.
+  # Name of a Secret with the keys username and password, to use instead of these values.
   existingSecret: ""
   # Users that may log in only from a node's own pod, such as RabbitMQ's guest in imported definitions. The first user is exempt.
   loopbackUsers: [guest]
@@ -130,6 +129,19 @@ backup:
   compress: false
   # Public keys of age (age1...) to which the files are encrypted. Empty: no encryption.
   recipients: []
+
+# Keeps rounds of backups of a cluster in another site. See docs/how-to/keep-a-standby.md.
+follower:
+  # That cluster's HTTP address, such as https://mq.example.com:15671. Empty: no follower.
+  node: ""
+  # A Secret with the `username` and `password` of a user there who has the tag quorate-backup.
+  existingSecret: ""
+  # A Secret whose entry `ca.crt` has the authority of that address.
+  caSecret: ""
+  # As in a pod's volume. The rounds are in its folder `rounds`.
+  volume: {}
+  # Options of `quorate ctl backup follow`, such as [--compress, --every=30s].
+  options: []
 
 # Starts a new release from a backup. A cluster that exists is not changed.
 restore:

@@ -1371,6 +1371,17 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: QuorateRoundOverdue
+      annotations:
+        summary: >-
+          The standby's last round is {{ humanizeDuration $value }} old. Check the log of
+          quorate ctl backup follow.
+      expr: >-
+        time() - max without (instance, pod)
+        (quorate_backup_round_timestamp_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0) > 180
+      for: 2m
+      labels:
+        severity: warning
     - alert: QuorateBackupMissing
       annotations:
         summary: No backup has been completed. Check the pods of the CronJob mq-quorate.

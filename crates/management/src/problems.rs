@@ -80,6 +80,7 @@ kinds! {
     LINK_FAILED: Error, [LinkFailed], "Remove the cause, or stop the link. It retries by itself.";
     LINK_BLOCKED: Warning, [], "Make room at its destination.";
     BACKUP_OVERDUE: Warning, [BackupOverdue], "Check the job that runs quorate ctl backup create.";
+    ROUND_OVERDUE: Warning, [RoundOverdue], "Check the log of quorate ctl backup follow.";
 }
 
 #[cfg(test)]

@@ -329,6 +329,8 @@ pub(crate) struct DefaultsSection {
     pub replicas: u32,
     /// Not only at the start: users that may log in from this machine only.
     pub loopback_users: Vec<String>,
+    /// Exempts `user` from that list, for a deployment that takes its name from a secret.
+    pub remote_first_user: bool,
 }
 
 /// `[definitions]`: what is imported at the start.

@@ -338,6 +338,10 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key("defaults.loopback_users", "Users that may log in only from localhost, comma-separated"),
     key(
+        "defaults.remote_first_user",
+        "Let defaults.user log in from anywhere, even if defaults.loopback_users names it",
+    ),
+    key(
         "definitions.file",
         "JSON file of definitions, or a directory of such files, that the node imports when it starts",
     ),

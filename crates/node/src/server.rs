@@ -369,7 +369,8 @@ fn product(config: &Config) -> ProductView {
 
 fn broker_config(config: &Config, joined: &Joined) -> anyhow::Result<broker_core::Config> {
     let mut settings = broker_core::Config::new(joined.identity().node, joined.boot(), joined.first_session_serial());
-    let users = config.defaults.loopback_users.iter();
+    let defaults = &config.defaults;
+    let users = defaults.loopback_users.iter().filter(|name| !defaults.remote_first_user || **name != defaults.user);
     settings.loopback_users = LoopbackUsers(users.map(|name| ShortStr::truncated(name)).collect());
     let anonymous = &config.auth.anonymous_user;
     settings.anonymous_user = (!anonymous.is_empty()).then(|| ShortStr::truncated(anonymous));

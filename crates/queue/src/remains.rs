@@ -1,6 +1,6 @@
 //! The messages of purged and deleted queues whose log entries are not released yet.
 //!
-//! Releasing ten million takes longer than an election, so a command releases one step, and ticks do the rest (ADR 0079).
+//! Releasing ten million takes longer than an election, so a command releases one step, and ticks do the rest (ADR 0081).
 
 use std::collections::VecDeque;
 

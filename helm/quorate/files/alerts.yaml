@@ -130,3 +130,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "The last complete backup is {{ humanizeDuration $value }} old. Check the job that runs quorate ctl backup create." }
+      - alert: QuorateRoundOverdue
+        expr: time() - max without (instance, pod) (quorate_backup_round_timestamp_seconds{NODES} > 0) > 180
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "The standby's last round is {{ humanizeDuration $value }} old. Check the log of quorate ctl backup follow." }

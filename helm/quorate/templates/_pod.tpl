@@ -193,6 +193,9 @@ imagePullSecrets:
 {{- end }}
 {{- /* The first user logs in from the Jobs' pods. */}}
 - { name: QUORATE_DEFAULTS_LOOPBACK_USERS, value: {{ without (dig "loopbackUsers" (list "guest") .Values.auth) (include "quorate.firstUser" .) | join "," | quote }} }
+{{- if .Values.auth.existingSecret }}
+- { name: QUORATE_DEFAULTS_REMOTE_FIRST_USER, value: "true" }
+{{- end }}
 {{- if (.Values.storeKey).existingSecret }}
 - { name: QUORATE_STORAGE_KEY_FILE, value: /etc/quorate-store-key/key }
 {{- end }}

@@ -45,7 +45,9 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
     let age = round.and_then(|round| round["age_seconds"].as_u64());
     let round = age.map(|seconds| format!("{:<16}{} old\n", "Stored round", duration(seconds)));
     let problems: Option<Problems> = problems.map(serde_json::from_value).transpose()?;
-    Ok(summary(&overview, &node, upgrade.as_ref()) + &round.unwrap_or_default() + &problems.map(problem_lines).unwrap_or_default())
+    Ok(summary(&overview, &node, upgrade.as_ref())
+        + &round.unwrap_or_default()
+        + &problems.map(problem_lines).unwrap_or_default())
 }
 
 fn problem_lines(Problems { problems, omitted, unchecked_nodes }: Problems) -> String {

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The tags that grant rights. Others are allowed, as in RabbitMQ.
-const TAGS: [&str; 5] = ["administrator", "monitoring", "policymaker", "management", "impersonator"];
+const TAGS: [&str; 6] = ["administrator", "monitoring", "policymaker", "management", "impersonator", "quorate-backup"];
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Password {

@@ -1,4 +1,4 @@
-//! Applies a command in steps of bounded work, between which other tasks get the thread (ADR 0079).
+//! Applies a command in steps of bounded work, between which other tasks get the thread (ADR 0081).
 //!
 //! Each step does a part of what the command would do anyway. So the result is that of [`Machine::apply`], and readers see
 //! a valid state after each step.

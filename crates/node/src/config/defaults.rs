@@ -142,6 +142,7 @@ impl Default for DefaultsSection {
             queue_type: String::new(),
             replicas: metadata::Replicas::USUAL.into(),
             loopback_users: vec![guest()],
+            remote_first_user: false,
         }
     }
 }

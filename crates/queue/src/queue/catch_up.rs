@@ -1,4 +1,4 @@
-//! The work that a queue does in steps, since one command may cause it for millions of messages (ADR 0079).
+//! The work that a queue does in steps, since one command may cause it for millions of messages (ADR 0081).
 //!
 //! While expired messages or those of a departed consumer are left, the queue delivers nothing. So no client sees the steps.
 

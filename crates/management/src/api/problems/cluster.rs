@@ -11,7 +11,7 @@ use crate::{
     last_backup,
     problems::{
         BACKLOG_GROWS, BACKUP_OVERDUE, CLUSTER_CHANGING, Kind, MAJORITY_LOST, MESSAGES_LOST, MIXED_VERSIONS, NO_LEADER,
-        NO_SPARE_NODE, NODE_DOWN, NODE_NOT_IN_SERVICE, NODE_UNREACHABLE, REPLICA_STUCK, RESOURCE_ALARM,
+        NO_SPARE_NODE, NODE_DOWN, NODE_NOT_IN_SERVICE, NODE_UNREACHABLE, REPLICA_STUCK, RESOURCE_ALARM, ROUND_OVERDUE,
     },
     view::{ClusterView, GroupView},
     words::{counted, span},
@@ -19,6 +19,8 @@ use crate::{
 
 /// The age from which a backup is overdue. Unit: seconds.
 const BACKUP_AGE_MAX_S: u64 = 36 * 3600;
+/// The same for the round of a standby.
+const ROUND_AGE_MAX_S: u64 = 180;
 /// A smaller backlog may grow.
 const BACKLOG_MAX: u64 = 100_000;
 
@@ -55,6 +57,11 @@ pub(super) fn add(app: &App, is_critical: bool, all: &mut Problems) {
     if let Some(age_s) = age_s.filter(|age_s| *age_s > BACKUP_AGE_MAX_S) {
         let cause = format!("The last complete backup is {} old.", span(age_s));
         all.problems.push(BACKUP_OVERDUE.of(ProblemObject::Cluster, cause));
+    }
+    let age_s = last_backup::round_ms(app).map(|time_ms| clock::now().0.saturating_sub(time_ms) / 1000);
+    if let Some(age_s) = age_s.filter(|age_s| *age_s > ROUND_AGE_MAX_S) {
+        let cause = format!("The standby's last round is {} old.", span(age_s));
+        all.problems.push(ROUND_OVERDUE.of(ProblemObject::Cluster, cause));
     }
     let (ready, (growth, seconds)) = app.statistics.backlog_growth();
     if ready > BACKLOG_MAX && growth > 0 {
