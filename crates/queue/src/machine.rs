@@ -351,13 +351,31 @@ impl Machine {
         let mut budget = TICK_WORK_MAX;
         while budget > 0
             && (self.entry_work < ENTRY_WORK_MAX || !self.has(Capability::BoundedCommands))
-            && let Some((deadline, id)) = self.deadlines.first()
-            && deadline <= self.time
+            && let Some((_, id)) = self.first_due(self.time)
         {
             budget -= 1;
             self.with_queue_within(&mut budget, id, out, |_, _| ());
         }
         self.with_streams(&Scope::default(), out, |streams, cx| streams.tick(&mut budget, cx));
+    }
+
+    /// Returns the first deadline, if it is due by then, and its queue.
+    ///
+    /// A registered deadline may be too early, and a replica that was restored has the true one. From data format 5 on the
+    /// difference would show in the state, so early ones are corrected first.
+    pub(crate) fn first_due(&mut self, by: Timestamp) -> Option<(Timestamp, QueueId)> {
+        loop {
+            let (deadline, id) = self.deadlines.first().filter(|(deadline, _)| *deadline <= by)?;
+            let queue = self.queues.get_mut(&id)?;
+            if !self.format.has(Capability::BoundedCommands) || queue.next_due() <= deadline {
+                return Some((deadline, id));
+            }
+            let queue = Arc::make_mut(queue);
+            queue.consumers.refresh_timeouts();
+            queue.due_at = queue.next_due();
+            queue.registered = queue.due_at;
+            self.deadlines.change(id, deadline, queue.due_at);
+        }
     }
 
     /// Adds a queue from a snapshot.

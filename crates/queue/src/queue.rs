@@ -316,6 +316,7 @@ impl Queue {
 
     /// Drops all messages that no consumer holds and returns how many there were; drops waiting dead letters too.
     pub(crate) fn purge(&mut self, work: &mut Work<'_>) -> u64 {
+        self.continue_batches(&mut unlimited_budget(), work);
         self.forget_refusals(|_| true);
         let is_large = self.leaves_remains(work.format.has(Capability::BoundedCommands));
         let mut purged = self.ready();

@@ -26,7 +26,7 @@ impl Machine {
         self.time = before.max(proposed_at);
         self.entry_time = EntryTime { gap_ms: self.time.0 - before.0, latest: self.time };
         let is_missed = |(deadline, _): (Timestamp, _)| before < deadline && deadline.plus_ms(LATE_MS) < proposed_at;
-        if self.entry_time.gap_ms > LATE_MS && self.deadlines.first().is_some_and(is_missed) {
+        if self.entry_time.gap_ms > LATE_MS && self.first_due(self.time).is_some_and(is_missed) {
             self.resume();
         }
     }

@@ -1,6 +1,7 @@
 //! The work that a queue does in steps, since one command may cause it for millions of messages (ADR 0081).
 //!
 //! While expired messages or those of a departed consumer are left, the queue delivers nothing. So no client sees the steps.
+//! Whatever would discard a message because of them finishes them first.
 
 use std::collections::VecDeque;
 
@@ -35,8 +36,13 @@ pub(crate) struct Batch {
 impl Queue {
     /// Returns whether deliveries have to wait for unfinished work.
     #[inline]
-    pub(super) fn is_catching_up(&self) -> bool {
+    pub(crate) fn is_catching_up(&self) -> bool {
         self.behind.as_ref().is_some_and(|behind| behind.has_expired || !behind.batches.is_empty())
+    }
+
+    /// Returns whether a consumer that finds nothing has to ask again.
+    pub(crate) fn has_messages_to_come(&self) -> bool {
+        self.needs_labels() || self.is_catching_up()
     }
 
     /// Notes which work is left after a command or a step, and has the next tick continue it.
@@ -122,11 +128,12 @@ impl Queue {
         }
     }
 
-    /// Does all that deliveries wait for, since a message without any time to live cannot wait.
+    /// Does all that deliveries wait for, before a new message is dropped or rejected.
     pub(super) fn catch_up_now(&mut self, work: &mut Work<'_>) {
         if self.is_catching_up() {
             self.continue_batches(&mut super::unlimited_budget(), work);
             self.expire(&mut super::unlimited_budget(), work);
+            self.drop_departed_keys(work);
             self.note_progress(work);
         }
     }

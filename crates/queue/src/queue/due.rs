@@ -19,6 +19,10 @@ impl Queue {
         let allowed = work.budget.min(*budget);
         let mut left = allowed;
         self.continue_batches(&mut left, work);
+        if self.is_catching_up() {
+            // Deliveries wait for this, and not for delayed messages.
+            self.expire(&mut left, work);
+        }
         self.unpark(&mut left, work);
         self.expire(&mut left, work);
         *budget -= allowed - left;
@@ -73,7 +77,7 @@ impl Queue {
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
         let is_overdue = self.all_lanes().map(Lanes::next_expiry).fold(delayed, Timestamp::min) <= now;
         let (letters, _) = self.dead_waiting();
-        self.config.dead_letter.is_some() && (letters > 0 || is_overdue)
+        self.config.dead_letter.is_some() && (letters > 0 || is_overdue || self.is_catching_up())
     }
 
     /// When something is due next in this queue.

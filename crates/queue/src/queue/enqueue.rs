@@ -60,6 +60,10 @@ impl Queue {
             return self.add(pieces, options, &mut admission, work);
         };
         for message in pieces.flat_map(|piece| (0..piece.count).map(move |at| piece.part(at, 1))) {
+            if self.is_catching_up() && self.has_keys_of_messages() && self.has_key(key, work.now) {
+                // The message with that key may be one of those that are leaving.
+                self.catch_up_now(work);
+            }
             if self.has_key(key, work.now) {
                 self.keys.get_or_insert_default().duplicates += 1;
                 *work.duplicates += 1;

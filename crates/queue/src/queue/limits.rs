@@ -23,8 +23,8 @@ impl Queue {
             return;
         }
         self.serve(work);
-        // Expired messages may still count, and others must not be dropped for them.
-        if self.behind.as_ref().is_some_and(|behind| behind.has_expired) {
+        // Expired messages may still count, and consumers have not had their share.
+        if self.is_catching_up() {
             return;
         }
         while work.budget > 0 && self.is_over() {
@@ -45,6 +45,7 @@ impl Queue {
 
     /// Adds as many messages as there is room for, and rejects the others, slot by slot.
     pub(super) fn admit(&mut self, piece: &Piece<'_>, work: &mut Work<'_>, rejected: &mut Vec<SlotRange>) {
+        self.catch_up_now(work);
         self.serve(work);
         let mut from = 0;
         while from < piece.count {

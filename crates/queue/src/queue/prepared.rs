@@ -53,6 +53,7 @@ impl Queue {
         if !self.is_limited() || self.config.overflow == Overflow::DropHead {
             return true;
         }
+        self.catch_up_now(work);
         self.serve(work);
         let deduplicates = self.config.deduplication.is_some() && work.format.has(Capability::EqualKeysInCommit);
         let mut keys = BTreeSet::new();

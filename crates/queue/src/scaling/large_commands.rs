@@ -132,3 +132,57 @@ fn equal_keys_of_one_commit_count_once_and_can_be_forgotten() {
     group.run(0, Command::ForgetKeys { queue: QUEUE });
     assert_eq!((group.stats().duplicates, group.machine.stored_parts(QUEUE)[1]), (2, 0));
 }
+
+#[test]
+fn deadlines_that_are_too_early_change_nothing_that_a_restored_replica_would_not_do() {
+    let mut group = filled(LONG, own_delay(0));
+    let expiring = QueueConfig { expires_ms: Some(9 * HOUR_MS), ..QueueConfig::default() };
+    for queue in (2..6).map(QueueId) {
+        let options = EnqueueOptions { ttl_ms: Some(1000), ..EnqueueOptions::default() };
+        let runs = vec![EnqueueRun { queue, first_slot: 0, count: 1, options }];
+        let enqueue = Command::Enqueue(Enqueue { runs, sizes: vec![1], ..Enqueue::default() });
+        group.apply(
+            0,
+            vec![Command::CreateQueue { queue, config: expiring.clone() }, enqueue, Command::Purge { queue }],
+            1,
+        );
+    }
+    for wait_ms in [5000, 2 * HOUR_MS] {
+        let mut live = Group { machine: group.machine.clone(), now: group.now + wait_ms };
+        let mut restored = Group { machine: Machine::restore(live.machine.snapshot()).unwrap(), now: live.now };
+        for group in [&mut live, &mut restored] {
+            group.run(0, Command::Tick);
+            group.publish(1, |_| EnqueueOptions::default());
+        }
+        assert_eq!(live.machine.digest(), restored.machine.digest(), "after {wait_ms} ms");
+    }
+}
+
+#[test]
+fn a_large_return_drops_nothing_that_a_consumer_can_take_and_escapes_no_purge() {
+    let mut group = filled(LONG, EnqueueOptions::default());
+    group.attach(1, |_| prefetch(u32::MAX));
+    let mut purged = Group { machine: group.machine.clone(), now: group.now };
+    purged.run(1, Command::CloseSession);
+    assert_eq!(reply(&purged.run(0, Command::Purge { queue: QUEUE })), &Reply::Purged { messages: LONG });
+
+    let config = QueueConfig { max_length: Some(10), ..QueueConfig::default() };
+    group.run(0, Command::ConfigureQueue { queue: QUEUE, config });
+    group.run(2, Command::Attach { queue: QUEUE, number: 1, options: prefetch(u32::MAX) });
+    group.run(1, Command::CloseSession);
+    finish(&mut group);
+    assert_eq!((group.stats().unacked, group.stats().dropped), (LONG, 0));
+}
+
+#[test]
+fn the_key_of_a_message_that_has_expired_drops_no_new_one() {
+    let mut group = filled(LONG, own_ttl(0));
+    let config = QueueConfig { deduplication: Some(Deduplication::WhileQueued), ..QueueConfig::default() };
+    group.run(0, Command::ConfigureQueue { queue: QUEUE, config });
+    let keyed = |_| EnqueueOptions { key: DeduplicationKey::from_halves([1, 2]), ..own_ttl(0) };
+    group.publish(1, keyed);
+    group.now += 2 * HOUR_MS;
+    group.publish(1, keyed);
+    finish(&mut group);
+    assert_eq!((group.stats().ready, group.stats().duplicates), (1, 0));
+}

@@ -137,6 +137,8 @@ impl Consumer {
         {
             self.supply.bytes -= last.message.record.len();
             self.supply.has_more = true;
+            // A leader with nothing to send does not answer.
+            self.supply.is_asked = false;
             self.last_seq -= 1;
         }
         let dropped = before - self.waiting.len();
