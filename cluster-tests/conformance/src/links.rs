@@ -32,6 +32,9 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     command.current_dir(root.join("cluster-tests/links"));
     command.args(report.is_quick().then_some(["-m", "not slow"]).into_iter().flatten());
     command.env("AGE_BINARY", stock_tool("age")?).env("ZSTD_BINARY", stock_tool("zstd")?);
+    if !report.is_quick() {
+        command.env("QUORATE_SHIM", xtask::faults::build_shim(root)?);
+    }
     let rabbitmq =
         (!report.is_quick()).then(|| RabbitMq::start(root.join("target/links-rabbitmq"), true)).transpose()?;
     if let Some(rabbitmq) = &rabbitmq {

@@ -127,7 +127,10 @@ pub fn run(args: &FaultsArgs) -> Result<()> {
 }
 
 /// Builds the library of [`SHIM`], and returns its path.
-pub(crate) fn build_shim(root: &Path) -> Result<PathBuf> {
+///
+/// # Errors
+/// When the build fails.
+pub fn build_shim(root: &Path) -> Result<PathBuf> {
     cargo::run(root, &["build", "--release", "--locked", "--manifest-path", SHIM])?;
     Ok(paths::target()?.join("release/libshim.so"))
 }

@@ -45,5 +45,8 @@ the type and annotations of that one.
 {{- define "quorate.managementService" -}}
 {{- $isPlain := and (eq .Values.service.type "ClusterIP") (not (or .Values.service.annotations .Values.service.spec .Values.overrides.service)) -}}
 {{- $isWanted := kindIs "invalid" .Values.ingress.unreadyNodes | ternary $isPlain .Values.ingress.unreadyNodes -}}
-{{- if and .Values.ingress.enabled $isWanted }}{{ include "quorate.fullname" . }}-management{{ end -}}
+{{- $name := printf "%s-management" (include "quorate.fullname" .) -}}
+{{- /* A release may have a Service of that name among its own objects. */ -}}
+{{- $isTaken := regexMatch "name: .*-management" (toYaml (.Values.extraObjects | default list)) -}}
+{{- if and .Values.ingress.enabled $isWanted (not $isTaken) }}{{ $name }}{{ end -}}
 {{- end }}

@@ -24,7 +24,8 @@
     {{- $wrong = append $wrong "definitions: set only one of inline, existingSecret and existingConfigMap" -}}
   {{- end -}}
 {{- end -}}
-{{- if and (not .Values.replicas) (eq .Values.persistence.whenScaled "Delete") -}}
+{{- $whenScaled := dig "statefulSet" "merge" "spec" "persistentVolumeClaimRetentionPolicy" "whenScaled" .Values.persistence.whenScaled (.Values.overrides | default dict) -}}
+{{- if and (not .Values.replicas) (eq $whenScaled "Delete") -}}
   {{- $wrong = append $wrong "replicas: 0 would delete all volumes; first upgrade with persistence.whenScaled: Retain" -}}
 {{- end -}}
 {{- if gt (int .Values.podDisruptionBudget.maxUnavailable) 1 -}}

@@ -15,6 +15,17 @@
   ansible.builtin.apt:
     deb: /var/cache/quorate.deb
 
+# A running node would keep its old key, and fail only at its next start.
+- name: Check that the key belongs to the certificate
+  ansible.builtin.shell:
+    cmd: key=$(openssl pkey -pubout -in "$FILES.key") && test "$key" = "$(openssl x509 -noout -pubkey -in "$FILES.pem")"
+  environment:
+    FILES: "{{ quorate_certificates }}/{{ inventory_hostname }}"
+  delegate_to: localhost
+  become: false
+  changed_when: false
+  check_mode: false
+
 # A running node reloads these without a restart.
 - name: Install the certificates and the key
   ansible.builtin.copy:
