@@ -19,9 +19,10 @@ import urllib.request
 from pathlib import Path
 
 import pika
+from pika.adapters.blocking_connection import BlockingChannel
+
 from brokers import HOST, PORTS, Cluster, until
 from device import text
-from pika.adapters.blocking_connection import BlockingChannel
 
 HOUR_NS = 3600 * 10**9
 # The wall clock gains an hour in each round. After this many rounds, one node is restarted.
@@ -226,11 +227,13 @@ def cpu_s(process: int) -> float:
 
 
 def judge(samples: list[Sample], share_with_history: float) -> list[tuple[bool, str]]:
-    """Compares the first third of the samples with the last. Two costs have no slope when they are too high, but a bound."""
+    """Compares the first third of the samples with the last. Two costs that have no slope have a bound."""
     third = len(samples) // 3
     verdicts = []
     for name in samples[0]:
-        first, last = (statistics.fmean(sample[name] for sample in part) for part in (samples[:third], samples[-third:]))
+        first, last = (
+            statistics.fmean(sample[name] for sample in part) for part in (samples[:third], samples[-third:])
+        )
         verdicts.append((last <= first * GROWTH_MAX, f"{name} does not grow: {first:,.2f}, then {last:,.2f}"))
     hours = 3 * ROUNDS_PER_RESTART
     rewritten = statistics.fmean(one["compacted_bytes"] for one in samples) / hours / (WAITING_MESSAGES * WAITING_SIZE)

@@ -57,7 +57,6 @@ use std::sync::Arc;
 
 use axum::{extract::DefaultBodyLimit, middleware, routing::MethodRouter};
 
-pub(crate) use self::messages::properties::of_record;
 use crate::{
     app::App,
     list::columns,

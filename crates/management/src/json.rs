@@ -129,6 +129,12 @@ impl<'de> Visitor<'de> for &mut Size {
     }
 }
 
+/// A figure as a floating-point number, exact up to 2^53.
+#[expect(clippy::as_conversions, reason = "there is no other way, and beyond 2^53 nobody misses the last digits")]
+pub(crate) fn float(value: u64) -> f64 {
+    value as f64
+}
+
 #[cfg(test)]
 mod tests {
     use test_support::Cost;

@@ -35,6 +35,7 @@ mod outcome;
 mod peers;
 mod problems;
 mod prometheus;
+mod properties;
 mod rebalance;
 mod route_table;
 mod routes;

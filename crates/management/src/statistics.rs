@@ -51,9 +51,10 @@ pub(crate) use self::{
     news::Levels,
     ranges::Ranges,
     sampler::{EMPTY_QUEUE_BYTES, SampledNode},
-    show::{counter, details, float, message_stats},
+    show::{counter, details, message_stats},
     usage::MEMORY_FIELD,
 };
+pub(crate) use crate::json::float;
 
 /// How long it is from one count to the next. Unit: seconds.
 pub(crate) const TICK_S: u64 = 5;

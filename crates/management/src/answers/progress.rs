@@ -7,8 +7,8 @@ use replication::{clock, requests::ProgressRequest};
 use types::{ConsumerKey, QueueId, Timestamp};
 
 use crate::{
-    api::of_record,
     clients::consumer_id,
+    properties::of_record,
     words::{counted, span},
 };
 

@@ -1,7 +1,6 @@
 //! Messages: published and taken as AMQP clients do, looked at, and moved.
 
 mod change;
-pub(super) mod properties;
 mod search;
 
 use auth::{Access, Kind};
@@ -30,6 +29,7 @@ use crate::{
     budgets::{Reservation, holding},
     listener::Peer,
     outcome::{Failure, Outcome, found, json_text, short},
+    properties,
     route_table::{Access::Permitted, Routes},
     sender,
 };

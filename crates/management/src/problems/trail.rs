@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::statistics::float;
+use crate::json::float;
 
 /// The most values that a trail keeps, apart from the latest.
 const POINTS: u64 = 120;

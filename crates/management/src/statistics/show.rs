@@ -11,7 +11,7 @@ use broker_core::statistics::{
 use serde_json::{Map, Value, json};
 
 use super::{
-    TICK_S,
+    TICK_S, float,
     news::Levels,
     ranges::Range,
     tracked::{Messages, READY, SET_ASIDE, Tracked, UNACKED, Values, values},
@@ -238,12 +238,6 @@ fn sum(values: &Values, places: &[usize]) -> u64 {
 /// also fall.
 fn rate(before: u64, now: u64, seconds: u64) -> f64 {
     if seconds == 0 { 0.0 } else { (float(now) - float(before)) / float(seconds) }
-}
-
-/// A figure as a floating-point number, exact up to 2^53.
-#[expect(clippy::as_conversions, reason = "there is no other way, and beyond 2^53 nobody misses the last digits")]
-pub(crate) fn float(value: u64) -> f64 {
-    value as f64
 }
 
 #[cfg(test)]

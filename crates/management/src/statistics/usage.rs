@@ -7,10 +7,9 @@ use telemetry::procfs::{ContextSwitches, Process};
 use tokio::runtime::Handle;
 
 use super::{
-    SampledNode,
+    SampledNode, float,
     memory::{MemoryParts, QueueMemory},
     recorded::Recorded,
-    show::float,
 };
 use crate::problems::{
     self, VHOST_HELD_FOR_MEMORY,

@@ -8,10 +8,11 @@ use types::{GroupId, QueueId, Timestamp};
 
 use super::{places::Places, stream};
 use crate::{
-    api::{clients::consumers, messages::properties, moves},
+    api::{clients::consumers, moves},
     app::App,
     fields,
     list::ListQuery,
+    properties,
     statistics::{EMPTY_QUEUE_BYTES, Levels, TICK_S, backlog, tracked::Messages},
 };
 

@@ -8,7 +8,7 @@ use types::ShortStr;
 use crate::fields;
 
 /// Returns the properties that are there, under RabbitMQ's names.
-pub(super) fn to_json(properties: &BasicProperties) -> Value {
+pub(crate) fn to_json(properties: &BasicProperties) -> Value {
     let mut shown = Map::new();
     let mut put = |name: &str, value: Option<Value>| value.and_then(|value| shown.insert(name.to_owned(), value));
     let text = |value: &Option<ShortStr>| value.as_ref().map(|value| Value::String(value.to_string()));
@@ -38,7 +38,7 @@ pub(crate) fn of_record(properties: &Bytes) -> Value {
 ///
 /// # Errors
 /// What is wrong with them.
-pub(super) fn from_json(value: &Value) -> Result<BasicProperties, String> {
+pub(crate) fn from_json(value: &Value) -> Result<BasicProperties, String> {
     let empty = Map::new();
     let given = match value {
         Value::Object(given) => given,
