@@ -234,6 +234,8 @@ spec:
               name: mq-login
         - name: QUORATE_DEFAULTS_LOOPBACK_USERS
           value: guest
+        - name: QUORATE_DEFAULTS_REMOTE_FIRST_USER
+          value: "true"
         - name: QUORATE_PEER_TLS_MODE
           value: required
         - name: QUORATE_PEER_TLS_CERTIFICATE

@@ -290,6 +290,14 @@ impl Groups for BuggyGroups {
         self.replication.sizes(group, after)
     }
 
+    fn queue_progress(&self, group: GroupId, queue: QueueId) -> Option<queue::Progress> {
+        self.replication.queue_progress(group, queue)
+    }
+
+    fn is_unreadable(&self, group: GroupId, message: MessageRef) -> bool {
+        self.replication.is_unreadable(group, message)
+    }
+
     fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {
         self.replication.stored_bytes(group, after)
     }

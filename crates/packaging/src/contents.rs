@@ -43,7 +43,8 @@ pub(crate) fn contents(origin: &Origin, zsh: ZshFolder) -> Result<Vec<Entry>> {
 }
 
 fn follower_unit() -> String {
-    FOLLOWER_UNIT_START.to_owned() + &UNIT[UNIT.find("UMask=").expect("the restrictions begin with it")..]
+    let (_, restrictions) = UNIT.split_at(UNIT.find("UMask=").expect("the restrictions begin with it"));
+    FOLLOWER_UNIT_START.to_owned() + restrictions
 }
 
 fn completions(binary: &Path, shell: &str) -> Result<Vec<u8>> {
