@@ -61,7 +61,8 @@ fn consumed_bodies_are_flushed_long_before_the_memtables_are_full() {
         append(&*store, A, records(index..index + 1, 256 << 10));
         store.delete_blobs(A, vec![index]);
     }
-    until("the memtables are flushed", || store.statistics().memtable_bytes < 20 * MIB);
+    // What came after the last flush may fill the smallest size, 20 MiB, and its random part of up to 30 %.
+    until("the memtables are flushed", || store.statistics().memtable_bytes < 26 * MIB);
     let statistics = store.statistics();
     assert!(statistics.flush_bytes > 0 && statistics.flush_bytes < statistics.wal_bytes / 10, "{statistics:?}");
 }
