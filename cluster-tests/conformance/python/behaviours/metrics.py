@@ -7,10 +7,11 @@ import urllib.parse
 from .support import *
 
 REFERENCE = pathlib.Path(__file__).parents[4] / "docs/reference/metrics.md"
-# Not there without a backup, TLS, a panic, a login back end, a limit, a consumer of a stream, or an MQTT client.
+# Not there without a backup, a checkpoint, TLS, a panic, a login back end, a limit, a consumer of a stream, or an MQTT client.
 SELDOM = {
     "quorate_backup_last_timestamp_seconds",
     "quorate_certificate_expires_timestamp_seconds",
+    "quorate_replication_checkpoint_bytes",
     "quorate_task_panics_total",
     "quorate_login_backend_checks_total",
     "quorate_limit_usage",
