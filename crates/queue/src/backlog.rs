@@ -19,6 +19,9 @@ use segment::Segment;
 /// The greatest body size of one message. Two gigabytes: a blob with more could not be written.
 pub(crate) const SIZE_MAX: u32 = u32::MAX >> 1;
 
+/// Number of taken runs at which a short backlog forgets them.
+const TAKEN_RUNS_MAX: usize = 4;
+
 /// Ready messages of one priority in the order in which they came, none of them ever delivered.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Backlog {
@@ -129,6 +132,7 @@ impl Backlog {
         assert!(piece.count > 0, "a piece has messages");
         self.messages += u64::from(piece.count);
         self.bytes += piece.bytes();
+        self.forget_taken_runs();
         if !self.segments.back().is_some_and(|last| last.has_room(piece.position)) {
             self.segments.push_back(Arc::new(Segment::new(piece.position)));
         }
@@ -255,6 +259,19 @@ impl Backlog {
             ));
         }
         if empty { Err("backlog has an empty run".to_owned()) } else { Ok(()) }
+    }
+
+    /// Keeps a short backlog that never runs empty from filling a whole segment with runs that are taken.
+    fn forget_taken_runs(&mut self) {
+        if self.head_run < TAKEN_RUNS_MAX || self.segments.len() != 1 {
+            return;
+        }
+        let segment = &mut self.segments[0];
+        // No more runs are moved than were taken since the last time.
+        if 2 * self.head_run >= segment.len() {
+            Arc::make_mut(segment).drop_first(self.head_run);
+            self.head_run = 0;
+        }
     }
 
     fn next_run(&mut self) {

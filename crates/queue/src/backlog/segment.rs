@@ -139,6 +139,18 @@ impl Segment {
         self.expiries.clear();
     }
 
+    /// Drops the first `count` runs. The others keep their messages.
+    pub(super) fn drop_first(&mut self, count: usize) {
+        self.runs.drain(..count);
+        self.expiries.drain(..count.min(self.expiries.len()));
+        let first_apart = self.runs.iter().find(|run| run.size & APART != 0);
+        let unused = first_apart.map_or(self.apart(), |run| run.size) & !APART;
+        self.sizes.drain(..number::index(unused));
+        for run in self.runs.iter_mut().filter(|run| run.size & APART != 0) {
+            run.size -= unused;
+        }
+    }
+
     /// Adds to the positions of all messages.
     pub(super) fn shift(&mut self, by: u64) {
         self.base += by;

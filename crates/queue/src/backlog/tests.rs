@@ -95,6 +95,27 @@ fn segments_are_bounded_and_go_when_used_up() {
 }
 
 #[test]
+fn a_short_backlog_that_never_runs_empty_stays_small() {
+    let mut backlog = Backlog::default();
+    let mut expected = VecDeque::new();
+    for index in 1..2000_u32 {
+        let sizes = [index, index + 1, index + 2];
+        let sizes = if index % 3 == 0 { Sizes::Uniform(index) } else { Sizes::Each(&sizes) };
+        let expires_at = Timestamp(index.into());
+        let piece = Piece { expires_at, ..piece(index.into(), 0, 3, sizes) };
+        backlog.push(piece);
+        expected.extend(messages_of(&piece).into_iter().map(|message| (message, expires_at)));
+        // The head stays in the middle of a run.
+        while expected.len() > 5 {
+            let taken = backlog.take(1, |piece| (messages_of(piece)[0], piece.expires_at));
+            assert_eq!(taken, expected.pop_front());
+        }
+        backlog.check().unwrap();
+        assert!(backlog.allocated() < 600, "{} bytes after {index} runs", backlog.allocated());
+    }
+}
+
+#[test]
 fn an_emptied_small_backlog_is_used_again() {
     let mut backlog = Backlog::default();
     for index in 0..100 {
