@@ -121,8 +121,9 @@ fn check_conservation(queue: &Queue) -> Result<(), String> {
         unacked += 1;
         unacked_bytes += u64::from(message.size);
     }
-    if (unacked, unacked_bytes) != (stats.unacked, stats.unacked_bytes) {
-        return Err(format!("{} messages are counted as unacked, {unacked} are", stats.unacked));
+    let counted = stats.unacked + queue.returning();
+    if (unacked, unacked_bytes) != (counted, stats.unacked_bytes) {
+        return Err(format!("{counted} messages are counted as unacked, {unacked} are"));
     }
     let gone = [stats.settled, stats.discarded, stats.purged, stats.expired, stats.dropped, stats.given_up];
     let parts = [stats.ready - queue.retained(), stats.unacked, stats.delayed].into_iter().chain(gone);

@@ -502,7 +502,7 @@ impl Queue {
             ready_bytes: self.all_lanes().map(Lanes::bytes).sum::<u64>()
                 + self.stream.as_deref().map_or(0, stream::Index::bytes)
                 + self.keyed.as_ref().map_or(0, |keyed| keyed.retention.bytes()),
-            unacked: self.unacked,
+            unacked: self.unacked - self.returning(),
             unacked_bytes: self.unacked_bytes,
             delayed: self.delayed.as_ref().map_or(0, |delayed| delayed.count()),
             delayed_bytes: self.delayed.as_ref().map_or(0, |delayed| delayed.bytes()),

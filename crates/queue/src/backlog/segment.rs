@@ -144,7 +144,7 @@ impl Segment {
         self.runs.drain(..count);
         self.expiries.drain(..count.min(self.expiries.len()));
         let first_apart = self.runs.iter().find(|run| run.size & APART != 0);
-        let unused = first_apart.map_or(self.apart(), |run| run.size) & !APART;
+        let unused = first_apart.map_or_else(|| self.apart(), |run| run.size) & !APART;
         self.sizes.drain(..number::index(unused));
         for run in self.runs.iter_mut().filter(|run| run.size & APART != 0) {
             run.size -= unused;

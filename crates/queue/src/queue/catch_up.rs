@@ -24,7 +24,7 @@ pub(crate) struct Behind {
     pub(crate) batches: VecDeque<Batch>,
 }
 
-/// All messages that a consumer has held and given up. They still count as unacknowledged.
+/// All messages that a consumer has held and given up. They are unacknowledged until their step comes.
 #[derive(Clone, Debug)]
 pub(crate) struct Batch {
     pub(crate) consumer: ConsumerKey,
@@ -38,6 +38,13 @@ impl Queue {
     #[inline]
     pub(crate) fn is_catching_up(&self) -> bool {
         self.behind.as_ref().is_some_and(|behind| behind.has_expired || !behind.batches.is_empty())
+    }
+
+    /// Returns the number of messages that are on their way back. Clients are told that they are ready.
+    pub(crate) fn returning(&self) -> u64 {
+        let batches = self.behind.iter().flat_map(|behind| &behind.batches);
+        let returns = batches.filter(|batch| matches!(batch.kind, SettlementKind::Return { .. }));
+        returns.map(|batch| batch.messages.count()).sum()
     }
 
     /// Returns whether a consumer that finds nothing has to ask again.

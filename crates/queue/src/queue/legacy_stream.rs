@@ -47,6 +47,6 @@ impl Queue {
     /// Returns the number of messages that clients are told: the ready or retained ones, or all that a stream keeps.
     pub(crate) fn depth(&self) -> u64 {
         let ready: u64 = self.all_lanes().map(crate::lanes::Lanes::messages).sum();
-        ready + self.retained() + self.stream.as_deref().map_or(0, Index::messages)
+        ready + self.returning() + self.retained() + self.stream.as_deref().map_or(0, Index::messages)
     }
 }

@@ -107,7 +107,7 @@ fn the_messages_of_a_departed_consumer_return_in_steps_and_in_order() {
     group.attach(1, |_| prefetch(u32::MAX));
     assert_eq!(group.stats().unacked, LONG);
     group.run(1, Command::CloseSession);
-    assert_eq!(group.stats().returned, 0);
+    assert_eq!((group.stats().returned, group.stats().ready, group.stats().unacked), (0, LONG, 0));
     assert!(group.run(2, Command::Attach { queue: QUEUE, number: 1, options: prefetch(1) }).deliveries.is_empty());
     group.machine.check().unwrap();
     assert_eq!(finish(&mut group), 1);
