@@ -28,6 +28,7 @@ TIMEOUT_S = 60
 WITHOUT_DATA = (
     "quorate_certificate_expires_timestamp_seconds",
     "quorate_backup_last_timestamp_seconds",
+    "quorate_backup_round_timestamp_seconds",
     "== 0",
 )
 IDENTITY = "* on(instance, job) group_left(rabbitmq_cluster, rabbitmq_node) rabbitmq_identity_info"
@@ -160,8 +161,9 @@ def alerts(prometheus: Prometheus) -> Iterator[tuple[str, Check]]:
         rule = next((rule for rule in prometheus.rules() if rule["name"] == name), {})
         require(rule.get("health") == "ok", f"not evaluated: {rule.get('lastError')}")
         require(rule["state"] == "inactive" or name in MAY_BE_PENDING, f"raised: {rule['alerts']}")
-        # The left side of the first comparison is the value that the rule watches.
-        watched = re.split(r" (?:[<>]|==) ", rule["query"])[0]
+        # The left side of the first comparison outside parentheses is the value that the rule watches.
+        sides = [rule["query"][: found.start()] for found in re.finditer(r" (?:[<>]|==) |$", rule["query"])]
+        watched = next(side for side in sides if side.count("(") == side.count(")"))
         may_be_empty = any(part in watched for part in WITHOUT_DATA)
         require(prometheus.query(watched) or may_be_empty, f"no data for {watched}")
 
