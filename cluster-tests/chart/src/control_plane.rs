@@ -77,7 +77,7 @@ struct Setup {
     containers: Option<Containers>,
 }
 
-/// What a run on a real kubelet needs. The images are archives.
+/// The inputs of a run on a real kubelet. The images are archives.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Containers {
     host: Host,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What is wrong with the cluster, as far as the caller may know it.
+/// The cluster's problems that the caller is allowed to see.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Problems {
@@ -22,7 +22,7 @@ pub struct Problem {
     pub kind: String,
     /// How bad it is.
     pub severity: Severity,
-    /// What has the problem.
+    /// The affected object.
     pub object: ProblemObject,
     /// What is wrong, in sentences that name the object.
     pub cause: String,

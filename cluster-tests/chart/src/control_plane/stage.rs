@@ -125,7 +125,7 @@ impl Stage {
         self.tool(bash.env("PATH", self.programs.path()?), "")
     }
 
-    /// What a run on a real kubelet has.
+    /// Returns the inputs of a run on a real kubelet.
     ///
     /// # Errors
     /// When the kubelet is imitated.

@@ -14,7 +14,7 @@ pub(super) enum Case {
     State(State),
 }
 
-/// What a tenant fills the nodes' memory with, without holding it on a connection.
+/// The kind of stored state with which a tenant fills the nodes' memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Backlog,

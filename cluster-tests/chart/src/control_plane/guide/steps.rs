@@ -27,7 +27,7 @@ const SOON: Duration = Duration::from_secs(60);
 /// A step: what it is to show, and what does it.
 type Step = (&'static str, fn(&Guide<'_>) -> Result<()>);
 
-/// What is done while clients publish and consume.
+/// The steps that run while clients publish and consume.
 const UNDER_LOAD: [Step; 5] = [
     ("upgrade to this chart and image: the nodes restart one by one", upgrade),
     ("kubectl delete pod, of the queue's leader", delete_pod),

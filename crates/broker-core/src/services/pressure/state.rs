@@ -26,7 +26,7 @@ pub(super) struct State {
 }
 
 impl Services {
-    /// Has read-ahead dropped, and measures the virtual hosts, until memory is no longer short.
+    /// Drops read-ahead and measures the virtual hosts while memory is short.
     pub(super) async fn watch_state(self: Arc<Self>) {
         while let Some(MemoryUse { used, limit }) = self.pressure.measure().filter(|memory| memory.is_short()) {
             let has_read_ahead =
