@@ -289,6 +289,15 @@ test("a quota is set, shown with its usage, and removed", async () => {
   }
 });
 
+test("the overview shows the age of the standby's last round, while there is a follower", async () => {
+  await cluster.api("PUT", `quorate/backup/follower?time_ms=${Date.now() - 70_000}`, {});
+  await visit(page, []);
+  const line = page.getByText(/last stored round is 1 min \d+ s old/);
+  await line.waitFor();
+  await cluster.api("DELETE", "quorate/backup/follower");
+  await line.waitFor({ state: "detached" });
+});
+
 test("a full quota is named on the overview and on the connection that it blocks", { timeout: 60_000 }, async () => {
   await cluster.api("PUT", "vhosts/tenant", {});
   await cluster.api("PUT", "permissions/tenant/guest", { configure: ".*", write: ".*", read: ".*" });

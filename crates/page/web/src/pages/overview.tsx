@@ -1,8 +1,8 @@
 import { useMemo } from "preact/hooks";
 import type { Cluster, Node, Overview as Document } from "../core/documents";
-import { count, rate } from "../core/format";
+import { age, count, rate, time } from "../core/format";
 import { NODES } from "../core/health";
-import { useLive } from "../core/live";
+import { PAUSE_MS, useLive } from "../core/live";
 import { levels, rates } from "../core/samples";
 import { retained } from "../core/streams";
 import { monitors } from "../core/user";
@@ -34,6 +34,7 @@ function Nodes() {
       {(data) => (
         <>
           <Health cluster={data} />
+          <Standby />
           <section class="cards" aria-label="Nodes">
             {data.nodes.map((member) => {
               const state = stateOf(member, cluster);
@@ -57,6 +58,18 @@ function Nodes() {
         </>
       )}
     </Loaded>
+  );
+}
+
+/** Says what the loss of the site would cost. A cluster without a follower answers 404, and shows nothing. */
+function Standby() {
+  const { data } = useLive<{ time_ms?: number; age_seconds?: number }>("quorate/backup/follower", {}, PAUSE_MS, 404);
+  if (data?.age_seconds === undefined) return null;
+  return (
+    <p class="quiet">
+      The standby’s last stored round is {age(data.age_seconds)} old. It has all that was confirmed before{" "}
+      {time(data.time_ms)}.
+    </p>
   );
 }
 
