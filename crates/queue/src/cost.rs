@@ -26,6 +26,16 @@ impl Command {
     /// some ten if every message is also delivered. Unit: bytes.
     pub const BATCH_COST_MAX: usize = 1024 * 1024;
 
+    /// The size at which a chunk or a log entry with delayed messages takes no more. These leave in another order than they
+    /// came, and each delivery from the disk reads the messages of a whole entry. Unit: bytes.
+    pub const DELAYED_BATCH_BYTES: usize = 8 * 1024;
+
+    /// Returns whether the command enqueues a message with a delay of its own.
+    pub fn has_delays(&self) -> bool {
+        let (Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _)) = self else { return false };
+        enqueue.runs.iter().any(|run| run.options.delay != Delay::None)
+    }
+
     /// Returns what the command costs, beside the records of its messages. Unit: bytes.
     pub fn cost(&self) -> usize {
         let variable = match self {

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use proto::generated::peer::{self as p, message::Kind};
 use storage::LogRecord;
-use types::{Blob, NodeId};
+use types::NodeId;
 
 use crate::{
     api::Answer,
@@ -72,9 +72,8 @@ pub fn message(kind: Kind) -> Option<p::Message> {
             Kind::Vote(p::VoteRequest { vote: Some(known), ..vote })
         }
         Kind::Submit(submit) => {
-            let blob = Blob::from_bytes(submit.blob).ok()?;
-            let queues: Vec<_> = submit.deferrable_in.into_iter().map(types::QueueId).collect();
-            return Some(wire::submit(types::GroupId(submit.group), submit.chunk, blob.as_bytes().clone(), &queues));
+            let (group, submission) = batcher::Submission::from_wire(submit).ok()?;
+            return Some(submission.into_wire(group));
         }
         Kind::Replies(replies) => {
             let (group, answers) = wire::replies_from(replies).ok()?;

@@ -116,6 +116,7 @@ fn messages() -> Vec<Kind> {
             chunk: Bytes::from_static(b"chunk"),
             blob: blob().as_bytes().clone(),
             deferrable_in: Vec::new(),
+            has_delays: false,
         }),
         Kind::Leader(p::Leader { group: 4, term: 7 }),
         Kind::Applied(p::Applied { index: 99 }),
@@ -153,7 +154,8 @@ fn messages_between_nodes_are_written_and_read_as_ever() {
 
 #[test]
 fn a_submission_that_may_wait_is_written_as_ever() {
-    let submit = wire::submit(GroupId(4), Bytes::from_static(b"chunk"), Bytes::new(), &[types::QueueId(5)]);
+    let submission = Submission::new(Bytes::from_static(b"chunk"), types::Blob::default());
+    let submit = Submission { deferrable_in: vec![types::QueueId(5)], ..submission }.into_wire(GroupId(4));
     let kept = golden("deferrable-submit.bin", &submit.encode_to_vec());
     assert_eq!(p::Message::decode(kept).unwrap(), submit);
 }

@@ -6,7 +6,7 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-use queue::{Command, Enqueue, EnqueueOptions, Provenance};
+use queue::{Command, Delay, Enqueue, EnqueueOptions, Provenance};
 use types::{BlobBuilder, ConsumerKey, GroupId, QueueId, RecordMeta, RecordParts, SeqRange};
 
 use super::{
@@ -47,6 +47,8 @@ pub(crate) struct ChunkDraft {
     open_runs: OpenRuns,
     /// What the messages [cost](Command::cost) in their queues. Unit: bytes.
     pub(crate) publish_cost: usize,
+    /// Set if one of its messages is delayed.
+    has_delays: bool,
     /// Set if the client waits for its answers, whatever its commands are.
     is_awaited: bool,
     /// Set if it has a [`Command::NodeLoss`].
@@ -66,7 +68,7 @@ impl Outbox {
 
     /// Returns whether a chunk has to be submitted before more messages are added.
     pub(crate) fn is_full(&self) -> bool {
-        self.chunks.iter().any(|chunk| chunk.publish_cost >= Command::BATCH_COST_MAX)
+        self.chunks.iter().any(ChunkDraft::is_full)
     }
 
     /// Returns the group's chunk; makes it if there is none.
@@ -130,9 +132,15 @@ impl ChunkDraft {
             enqueue_at: None,
             open_runs: OpenRuns::default(),
             publish_cost: 0,
+            has_delays: false,
             is_awaited: false,
             is_excused: false,
         }
+    }
+
+    fn is_full(&self) -> bool {
+        let is_large = self.has_delays && self.blob.record_bytes() >= Command::DELAYED_BATCH_BYTES;
+        is_large || self.publish_cost >= Command::BATCH_COST_MAX
     }
 
     /// Adds a command that keeps its place; returns its position.
@@ -171,6 +179,7 @@ impl ChunkDraft {
         self.publish_cost += self.open_runs.add(&mut enqueue.runs, slot, targets);
         if enqueue.runs.len() > runs_before {
             self.pending.note_queues(part.destinations());
+            self.has_delays |= enqueue.runs[runs_before..].iter().any(|run| run.options.delay != Delay::None);
         }
         (slot, size)
     }

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use proto::generated::peer::{Message, message::Kind};
-use types::{Blob, GroupId, NodeId, QueueId};
+use types::{GroupId, NodeId};
 
 use super::Host;
 use crate::{
@@ -24,10 +24,8 @@ impl Host {
     fn handle(&self, from: NodeId, kind: Kind) -> Result<(), proto::DecodeError> {
         match kind {
             Kind::Submit(submit) => {
-                let blob = Blob::from_bytes(submit.blob).map_err(|_| proto::DecodeError::new("message blob"))?;
-                let deferrable_in = submit.deferrable_in.into_iter().map(QueueId).collect();
-                let submission = Submission { chunk: submit.chunk, blob, deferrable_in };
-                self.routes.submit(self.node, GroupId(submit.group), submission);
+                let (group, submission) = Submission::from_wire(submit)?;
+                self.routes.submit(self.node, group, submission);
             }
             Kind::Replies(replies) => {
                 let (group, answers) = wire::replies_from(replies)?;

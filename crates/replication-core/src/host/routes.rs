@@ -6,7 +6,7 @@ use parking_lot::RwLock;
 use types::{GroupId, NodeId};
 
 use crate::{
-    peers::{Peers, wire},
+    peers::Peers,
     queues::local::LocalQueue,
     raft::batcher::{Batcher, Route, Submission},
 };
@@ -22,8 +22,7 @@ pub(super) struct Routes {
 impl Route for Routes {
     fn submit(&self, to: NodeId, group: GroupId, submission: Submission) {
         if to != self.node {
-            let Submission { chunk, blob, deferrable_in } = submission;
-            self.peers.forward(to, wire::submit(group, chunk, blob.as_bytes().clone(), &deferrable_in));
+            self.peers.forward(to, submission.into_wire(group));
         } else if group == GroupId::local(self.node) {
             self.local.push(submission);
         } else if let Some(batcher) = self.batchers.read().get(&group) {

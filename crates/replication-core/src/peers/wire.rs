@@ -31,11 +31,6 @@ pub(crate) fn applied(index: u64) -> p::Message {
     message(p::message::Kind::Applied(p::Applied { index }))
 }
 
-pub(crate) fn submit(group: GroupId, chunk: Bytes, blob: Bytes, deferrable_in: &[QueueId]) -> p::Message {
-    let deferrable_in = deferrable_in.iter().map(|queue| queue.0).collect();
-    message(p::message::Kind::Submit(p::Submit { group: group.0, chunk, blob, deferrable_in }))
-}
-
 pub(crate) fn vote(vote: &Vote) -> p::Vote {
     p::Vote { term: vote.leader_id.term, node: vote.leader_id.node_id, committed: vote.committed }
 }

@@ -192,6 +192,7 @@ impl GroupClient {
         let deferrable_in = request.deferrable_in();
         let Request { mut origin, commands, blob } = request;
         origin.may_wait = !deferrable_in.is_empty();
+        origin.has_delays = commands.iter().any(Command::has_delays);
         let (producer, seq) = (Producer { node: self.node, boot: inner.boot }, inner.next_seq);
         let chunk = Chunk {
             producer,
@@ -213,7 +214,8 @@ impl GroupClient {
         if origin.waiter.is_none() {
             inner.kept_bytes += blob.as_bytes().len();
         }
-        let submission = Submission { chunk: chunk.clone(), blob: blob.clone(), deferrable_in };
+        let submission =
+            Submission { chunk: chunk.clone(), blob: blob.clone(), deferrable_in, has_delays: origin.has_delays };
         inner.in_flight.push_back(Some(Pending { origin, chunk, blob }));
         Ok(submission)
     }
@@ -390,7 +392,7 @@ impl GroupClient {
         let Some((leader, _)) = inner.leader else { return };
         for pending in inner.in_flight.iter().flatten() {
             let submission = Submission::new(pending.chunk.clone(), pending.blob.clone());
-            self.route.submit(leader, self.group, submission);
+            self.route.submit(leader, self.group, Submission { has_delays: pending.origin.has_delays, ..submission });
         }
     }
 }

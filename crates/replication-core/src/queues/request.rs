@@ -23,6 +23,8 @@ pub(crate) struct Origin {
     pub waiter: Option<Waiter>,
     /// Set if the answers are not urgent.
     pub may_wait: bool,
+    /// Set if it was numbered, and has delayed messages.
+    pub has_delays: bool,
     /// Counts only if it has nothing but acks and credit.
     pub ack_order: AckOrder,
 }
@@ -43,6 +45,7 @@ impl Request {
                 closes: Vec::new(),
                 waiter: None,
                 may_wait: false,
+                has_delays: false,
                 ack_order: AckOrder::default(),
             },
             commands,

@@ -14,6 +14,7 @@ use std::{collections::VecDeque, sync::atomic::AtomicUsize};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
+use proto::generated::peer as p;
 use queue::{Chunk, Command};
 use tokio::sync::{Notify, watch};
 use types::{Blob, GroupId, NodeId, QueueId, SessionId, Timestamp};
@@ -26,13 +27,16 @@ use self::{
 };
 use crate::{
     clock::ClusterTime,
+    peers::wire,
     raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
     raft_types::Batch,
 };
 
 /// Most proposals that are in flight, that is not applied yet. More would add latency, not throughput: the disk's queue
 /// is full already.
-pub(crate) const IN_FLIGHT_MAX: usize = 8;
+const IN_FLIGHT_MAX: usize = 8;
+/// The same for full entries with delayed messages, which are [small](Command::DELAYED_BATCH_BYTES).
+pub(crate) const DELAYED_IN_FLIGHT_MAX: usize = 256;
 /// Most proposals in flight while they and the chunks that wait have less than [`WORTH_BYTES`] together. An entry costs as much processor
 /// time as dozens of messages in it, so that a third small one delays more than it gains.
 const SMALL_IN_FLIGHT_MAX: usize = 2;
@@ -57,6 +61,8 @@ pub struct Submission {
     pub(crate) blob: Blob,
     /// The queues of a chunk that may wait for the next entry while they have no ready messages; otherwise empty.
     pub(crate) deferrable_in: Vec<QueueId>,
+    /// Set if the chunk has delayed messages.
+    pub(crate) has_delays: bool,
 }
 
 /// Takes a submission to a node, this one included. Must not block. What is lost on the way is sent again.
@@ -97,12 +103,28 @@ struct State {
 impl Submission {
     /// Returns a submission that is proposed as soon as possible.
     pub(crate) fn new(chunk: Bytes, blob: Blob) -> Self {
-        Submission { chunk, blob, deferrable_in: Vec::new() }
+        Submission { chunk, blob, deferrable_in: Vec::new(), has_delays: false }
     }
 
     /// Encodes commands that the leader proposes on behalf of a session. They have no number, and get no reply.
     pub(crate) fn of_leader(session: SessionId, commands: Vec<Command>) -> Self {
         Submission::new(proto::chunk::encode(&Chunk { session, commands, ..Chunk::default() }), Blob::default())
+    }
+
+    /// Returns the message that takes it to the leader of a group.
+    pub(crate) fn into_wire(self, group: GroupId) -> p::Message {
+        let Submission { chunk, blob, deferrable_in, has_delays } = self;
+        let deferrable_in = deferrable_in.iter().map(|queue| queue.0).collect();
+        let submit = p::Submit { group: group.0, chunk, blob: blob.as_bytes().clone(), deferrable_in, has_delays };
+        wire::message(p::message::Kind::Submit(submit))
+    }
+
+    /// Undoes [`Submission::into_wire`].
+    pub(crate) fn from_wire(submit: p::Submit) -> Result<(GroupId, Self), proto::DecodeError> {
+        let p::Submit { group, chunk, blob, deferrable_in, has_delays } = submit;
+        let blob = Blob::from_bytes(blob).map_err(|_| proto::DecodeError::new("message blob"))?;
+        let deferrable_in = deferrable_in.into_iter().map(QueueId).collect();
+        Ok((GroupId(group), Submission { chunk, blob, deferrable_in, has_delays }))
     }
 
     fn bytes(&self) -> usize {
@@ -113,7 +135,14 @@ impl Submission {
 impl State {
     fn may_propose(&self) -> bool {
         let bytes: usize = self.in_flight.iter().sum();
-        let most = if bytes + self.queued_bytes < WORTH_BYTES { SMALL_IN_FLIGHT_MAX } else { IN_FLIGHT_MAX };
+        let has_delays = self.queue.front().is_some_and(|(next, _)| next.has_delays);
+        let most = if has_delays && self.queued_bytes >= Command::DELAYED_BATCH_BYTES {
+            DELAYED_IN_FLIGHT_MAX
+        } else if bytes + self.queued_bytes < WORTH_BYTES {
+            SMALL_IN_FLIGHT_MAX
+        } else {
+            IN_FLIGHT_MAX
+        };
         let has_room = self.in_flight.len() < most && bytes < IN_FLIGHT_BYTES_MAX;
         has_room && !self.queue.is_empty() && self.deferral.is_none()
     }
@@ -208,16 +237,21 @@ impl Batcher {
         if !state.may_propose() || chunks_max == 0 {
             return None;
         }
-        let (mut bytes, mut cost) = (0, 0_usize);
+        let (mut bytes, mut delayed_bytes, mut cost) = (0, 0, 0_usize);
         let mut chunks: Vec<Submission> = Vec::new();
         while let Some((next, next_cost)) = state.queue.front() {
             let size = next.bytes();
             cost = cost.saturating_add(*next_cost);
-            let is_too_much = bytes + size > ENTRY_BYTES_MAX || cost > Command::BATCH_COST_MAX;
+            // The other messages of the entry do not stay, and are trimmed from it.
+            let is_full = next.has_delays && delayed_bytes >= Command::DELAYED_BATCH_BYTES;
+            let is_too_much = is_full || bytes + size > ENTRY_BYTES_MAX || cost > Command::BATCH_COST_MAX;
             if chunks.len() >= chunks_max || (!chunks.is_empty() && is_too_much) {
                 break;
             }
             bytes += size;
+            if next.has_delays {
+                delayed_bytes += size;
+            }
             chunks.extend(state.queue.pop_front().map(|(submission, _)| submission));
         }
         state.queued_bytes -= bytes;
@@ -339,6 +373,19 @@ mod tests {
         let propose = || batcher.next(|| Timestamp(1)).inspect(|_| batcher.applied());
         let chunks = std::iter::from_fn(propose).map(|batch| disassemble(batch.head).unwrap().1.len());
         assert_eq!(chunks.collect::<Vec<_>>(), [2, 1, 1, 1]);
+    }
+
+    #[test]
+    fn delayed_messages_form_small_entries_of_which_many_are_in_flight() {
+        let batcher = Batcher::default();
+        batcher.lead(1, Timestamp(0));
+        let quarter = Submission::new(vec![0; Command::DELAYED_BATCH_BYTES / 4].into(), Blob::default());
+        for _ in 0..10 * DELAYED_IN_FLIGHT_MAX {
+            batcher.push(Submission { has_delays: true, ..quarter.clone() });
+        }
+        let entries = std::iter::from_fn(|| batcher.next(|| Timestamp(1)));
+        let chunks: Vec<_> = entries.map(|batch| disassemble(batch.head).unwrap().1.len()).collect();
+        assert_eq!(chunks, [4; DELAYED_IN_FLIGHT_MAX]);
     }
 
     #[test]

@@ -45,6 +45,12 @@ impl LiveSlots {
         self.iter().all(|slot| blob.kept_record(slot).is_some())
     }
 
+    /// Returns a blob without its dead records; `None` if it has no dead slot, or lacks a live one.
+    pub fn trim(&self, blob: &Blob) -> Option<Blob> {
+        let has_dead = (1..blob.slot_count()).contains(&self.count) && self.are_in(blob);
+        has_dead.then(|| blob.trimmed(|slot| self.contains(slot)))
+    }
+
     /// Returns the number of live slots.
     pub(super) fn count(&self) -> u32 {
         self.count

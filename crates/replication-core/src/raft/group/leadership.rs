@@ -29,7 +29,8 @@ impl<M: Machine> Group<M> {
     pub(crate) async fn offer_to(&self, heir: NodeId) -> bool {
         self.leadership.offer(self.term(), heir);
         // Nothing is proposed until the heir has the whole log, with the proposals that are still on their way into it.
-        let last = self.log.last_log_id().map_or(0, |id| id.index) + u64::try_from(batcher::IN_FLIGHT_MAX).unwrap_or(0);
+        let on_their_way = u64::try_from(batcher::DELAYED_IN_FLIGHT_MAX).unwrap_or(0);
+        let last = self.log.last_log_id().map_or(0, |id| id.index) + on_their_way;
         if let Some(urgency) = self.machine.lock().urgency() {
             urgency.raise_to(last);
         }
