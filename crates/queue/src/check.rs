@@ -54,6 +54,12 @@ impl Machine {
         if let Some((id, _)) = self.parts.keys().find(|(id, _)| !self.has_queue(*id)) {
             return Err(format!("queue {id} has prepared changes, but is not here"));
         }
+        for (id, session) in self.closing.keys() {
+            if self.queues.get(id).is_none_or(|queue| !queue.consumers.has_session(*session)) {
+                return Err(format!("queue {id} lacks a session that is to end in it"));
+            }
+            sessions.remove(*session, *id);
+        }
         if sessions == self.sessions { Ok(()) } else { Err("sessions are not those of the consumers".to_owned()) }
     }
 
@@ -121,7 +127,7 @@ fn check_conservation(queue: &Queue) -> Result<(), String> {
         unacked += 1;
         unacked_bytes += u64::from(message.size);
     }
-    let counted = stats.unacked + queue.returning();
+    let counted = stats.unacked + queue.returning() + queue.purging();
     if (unacked, unacked_bytes) != (counted, stats.unacked_bytes) {
         return Err(format!("{counted} messages are counted as unacked, {unacked} are"));
     }
@@ -136,7 +142,9 @@ fn check_conservation(queue: &Queue) -> Result<(), String> {
 
 /// Checks that no two messages have the same position, and that new messages get later ones.
 fn check_positions(queue: &Queue) -> Result<(), String> {
-    let held = queue.unacked_messages().map(|message| message.position);
+    // A purged message that was never ready has no position.
+    let held =
+        queue.unacked_messages().map(|message| message.position).filter(|position| *position != crate::queue::TAIL);
     let mut positions: Vec<(u64, u64)> = held.map(|position| (position, 1)).collect();
     let delayed = queue.delayed.iter().flat_map(|delayed| delayed.iter()).filter(|(_, _, is_new)| !is_new);
     positions.extend(delayed.map(|(_, message, _)| (message.position, 1)));

@@ -137,6 +137,11 @@ impl Consumers {
         self.by_key.get(key).copied()
     }
 
+    /// The slots of all consumers, by key.
+    pub(crate) fn slots(&self) -> Vec<u32> {
+        self.by_key.values().copied().collect()
+    }
+
     /// The slots of a session's consumers.
     pub(crate) fn of_session(&self, session: SessionId) -> Vec<u32> {
         let first = ConsumerKey { session, number: 0 };

@@ -1,19 +1,22 @@
 //! The messages that one consumer holds, by delivery number.
 //!
-//! Recent deliveries lie in a dense deque, where a range of numbers is found without search. Holes at its front are
-//! trimmed; when few messages stay held for long while many others pass, those few move to a tree, so that memory
-//! follows how many messages are held and not how far apart their numbers are.
+//! A consumer without a prefetch may hold millions. They lie in [stretches](stretch) that clones share, so that neither a
+//! checkpoint nor a large return has to copy them.
 
-use std::collections::{BTreeMap, VecDeque};
+mod stretch;
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use types::{MessageRef, SeqRange, Timestamp};
 
-use crate::{Delivered, backlog::Piece, number};
+pub(crate) use self::stretch::Stretch;
+use crate::{Delivered, backlog::Piece, number, pile::Pile};
 
-/// How many places the deque may have beyond twice its number of messages.
-const HOLES_MAX: usize = 64;
-/// A deque with more places than this gives its memory back when it is empty. Half a megabyte.
-const KEPT_PLACES_MAX: usize = 16 * 1024;
+/// A stretch with this many messages takes no more. Copying one takes about a tenth of a millisecond.
+pub(crate) const STRETCH_MESSAGES: u64 = 16 * 1024;
 
 /// Marks an interrupted message in the column of its priority.
 pub(crate) const INTERRUPTED: u64 = 256;
@@ -118,192 +121,197 @@ impl Taken {
 }
 
 /// The messages that one consumer holds, by delivery number.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct HeldMessages {
-    /// The messages with the latest numbers, one place for each; `None` where the message is not held any more. The
-    /// last place is that of the number before `next_seq`.
-    dense: VecDeque<Option<Taken>>,
-    /// Held messages whose numbers come before those in the deque.
-    sparse: BTreeMap<u64, Taken>,
-    next_seq: u64,
+    /// `None` while the latest stretch has all messages, as it has for any consumer with a usual prefetch.
+    earlier: Option<Box<Earlier>>,
+    latest: Stretch,
+}
+
+/// The stretches that take no more messages.
+#[derive(Clone, Debug, Default)]
+struct Earlier {
+    /// Ascending. None is empty.
+    stretches: VecDeque<Arc<Stretch>>,
     count: u64,
 }
 
-impl Default for HeldMessages {
-    fn default() -> Self {
-        HeldMessages { dense: VecDeque::new(), sparse: BTreeMap::new(), next_seq: 1, count: 0 }
+impl Earlier {
+    /// Returns the place of the stretch in which a number would be.
+    fn place_of(&self, seq: u64) -> usize {
+        self.stretches.partition_point(|stretch| stretch.next_seq() <= seq)
+    }
+
+    /// Calls `change` with each stretch that may have messages in the range, and keeps what it returns unless that is empty.
+    fn change(&mut self, range: SeqRange, mut change: impl FnMut(Arc<Stretch>) -> Arc<Stretch>) {
+        let mut at = self.place_of(range.first);
+        while let Some(stretch) = self.stretches.remove(at) {
+            let is_last = stretch.next_seq() > range.last;
+            self.count -= stretch.count();
+            let stretch = change(stretch);
+            self.count += stretch.count();
+            if stretch.count() > 0 {
+                self.stretches.insert(at, stretch);
+                at += 1;
+            }
+            if is_last {
+                break;
+            }
+        }
     }
 }
 
 impl HeldMessages {
     /// Allocated memory, beside that of the value itself. Unit: bytes.
     pub(crate) fn allocated(&self) -> usize {
-        self.dense.capacity() * size_of::<Option<Taken>>() + self.sparse.len() * size_of::<(u64, Taken)>()
+        self.stretches_from(0).map(Stretch::allocated).sum()
     }
 
     /// The messages that a consumer held when a snapshot was taken. Their numbers must be below `next_seq`.
     pub(crate) fn restored(next_seq: u64, held: BTreeMap<u64, Taken>) -> Self {
-        let count = number::count(held.len());
-        HeldMessages { dense: VecDeque::new(), sparse: held, next_seq, count }
+        let mut restored = HeldMessages::default();
+        let mut rest = held.into_iter();
+        while number::count(rest.len()) > STRETCH_MESSAGES {
+            let full: BTreeMap<u64, Taken> = rest.by_ref().take(number::narrow(STRETCH_MESSAGES)).collect();
+            let end = full.last_key_value().map_or(0, |(last, _)| last + 1);
+            restored.latest = Stretch::restored(end, full);
+            restored.close_stretch();
+        }
+        restored.latest = Stretch::restored(next_seq, rest.collect());
+        restored
     }
 
     /// The delivery number that the next message gets.
     pub(crate) fn next_seq(&self) -> u64 {
-        self.next_seq
+        self.latest.next_seq()
     }
 
     /// The lowest delivery number that is held.
     pub(crate) fn first(&self) -> Option<u64> {
-        self.iter().next().map(|(seq, _)| seq)
+        let earliest = self.earlier.as_ref().and_then(|earlier| earlier.stretches.front());
+        earliest.map_or(&self.latest, Arc::as_ref).iter().next().map(|(seq, _)| seq)
     }
 
     /// Number of held messages.
     pub(crate) fn count(&self) -> u64 {
-        self.count
+        self.latest.count() + self.earlier.as_ref().map_or(0, |earlier| earlier.count)
+    }
+
+    /// Number of held messages in a range.
+    pub(crate) fn count_in(&self, range: SeqRange) -> u64 {
+        let mut count = 0;
+        for stretch in self.stretches_from(range.first) {
+            if lies_in(stretch, range) {
+                count += stretch.count();
+            } else {
+                count += number::count(stretch.from(range.first).take_while(|(seq, _)| *seq <= range.last).count());
+            }
+            if stretch.next_seq() > range.last {
+                break;
+            }
+        }
+        count
     }
 
     /// Makes room in memory for that many more messages.
     pub(crate) fn reserve(&mut self, more: usize) {
-        self.dense.reserve(more);
+        self.latest.reserve(more.min(number::narrow(STRETCH_MESSAGES.saturating_sub(self.latest.count()))));
     }
 
     /// Adds a message under the next delivery number.
+    #[inline]
     pub(crate) fn push(&mut self, message: Taken) {
-        self.dense.push_back(Some(message));
-        self.next_seq += 1;
-        self.count += 1;
+        if self.latest.count() >= STRETCH_MESSAGES {
+            self.close_stretch();
+        }
+        self.latest.push(message);
     }
 
     /// Uses up delivery numbers for messages that the consumer does not hold.
     pub(crate) fn skip(&mut self, count: u64) {
-        self.next_seq += count;
-        // The deque must end before `next_seq`: what it has becomes sparse.
-        if !self.dense.is_empty() {
-            self.spill_from(self.next_seq - count, 0);
-        }
+        self.latest.skip(count);
     }
 
     /// Removes the held messages in the range, and calls `on_message` with each. Numbers that are not held are passed
     /// over.
     pub(crate) fn release(&mut self, range: SeqRange, mut on_message: impl FnMut(&Taken)) {
-        if range.first > range.last || self.count == 0 {
-            return;
+        if let Some(earlier) = &mut self.earlier {
+            earlier.change(range, |mut stretch| {
+                Arc::make_mut(&mut stretch).release(range, &mut on_message);
+                stretch
+            });
+            self.earlier.take_if(|earlier| earlier.count == 0);
         }
-        let dense_start = self.dense_start();
-        if range.first < dense_start {
-            while let Some((&seq, _)) = self.sparse.range(range.first..=range.last).next() {
-                let message = self.sparse.remove(&seq).expect("it was just found");
-                self.count -= 1;
-                on_message(&message);
-            }
-        }
-        if range.last >= dense_start && range.first < self.next_seq && !self.dense.is_empty() {
-            self.release_dense(range, dense_start, on_message);
-        }
-        self.tidy();
+        self.latest.release(range, on_message);
     }
 
-    fn release_dense(&mut self, range: SeqRange, start: u64, mut on_message: impl FnMut(&Taken)) {
-        let from = place(range.first.max(start) - start);
-        let to = place(range.last.min(self.next_seq - 1) - start);
-        let mut released = 0;
-        if from == 0 {
-            for message in self.dense.drain(..=to).flatten() {
-                released += 1;
-                on_message(&message);
-            }
-        } else {
-            for message in self.dense.range_mut(from..=to).filter_map(Option::take) {
-                released += 1;
-                on_message(&message);
-            }
+    /// Removes the held messages in the range, without looking at those of stretches that lie wholly in it.
+    pub(crate) fn take(&mut self, range: SeqRange) -> Pile {
+        let mut pile = Pile::default();
+        if let Some(earlier) = &mut self.earlier {
+            earlier.change(range, |mut stretch| {
+                if lies_in(&stretch, range) {
+                    pile.add_held(std::mem::take(&mut stretch));
+                } else {
+                    Arc::make_mut(&mut stretch).release(range, |message| pile.push(*message));
+                }
+                stretch
+            });
+            self.earlier.take_if(|earlier| earlier.count == 0);
         }
-        self.count -= released;
+        if lies_in(&self.latest, range) {
+            let next = Stretch::restored(self.latest.next_seq(), BTreeMap::new());
+            pile.add_held(Arc::new(std::mem::replace(&mut self.latest, next)));
+        } else {
+            self.latest.release(range, |message| pile.push(*message));
+        }
+        pile
     }
 
     /// The held message with that delivery number.
     pub(crate) fn get_mut(&mut self, seq: u64) -> Option<&mut Taken> {
-        match seq.checked_sub(self.dense_start()) {
-            Some(at) => self.dense.get_mut(usize::try_from(at).ok()?)?.as_mut(),
-            None => self.sparse.get_mut(&seq),
-        }
+        let Some(earlier) = &mut self.earlier else { return self.latest.get_mut(seq) };
+        let at = earlier.place_of(seq);
+        earlier.stretches.get_mut(at).map_or(&mut self.latest, Arc::make_mut).get_mut(seq)
     }
 
     /// All held messages with their delivery numbers, ascending.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &Taken)> {
-        let dense = (self.dense_start()..).zip(&self.dense).filter_map(|(seq, held)| Some((seq, held.as_ref()?)));
-        self.sparse.iter().map(|(seq, held)| (*seq, held)).chain(dense)
+        self.from(0)
     }
 
     /// The held messages from a delivery number on, ascending.
     pub(crate) fn from(&self, first: u64) -> impl Iterator<Item = (u64, &Taken)> {
-        let start = self.dense_start();
-        let skipped = place(first.saturating_sub(start)).min(self.dense.len());
-        let places = (start + number::count(skipped)..).zip(self.dense.range(skipped..));
-        let dense = places.filter_map(|(seq, held)| Some((seq, held.as_ref()?)));
-        self.sparse.range(first..).map(|(seq, held)| (*seq, held)).chain(dense)
+        self.stretches_from(first).flat_map(move |stretch| stretch.from(first))
     }
 
-    /// Checks the counts and the bounds of the deque.
+    /// Checks the counts and the bounds of each stretch.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let held = number::count(self.iter().count());
-        if held != self.count {
-            return Err(format!("{} messages are counted as held, {held} are", self.count));
-        }
-        if let Some((last, _)) = self.sparse.last_key_value()
-            && *last >= self.dense_start()
-        {
-            return Err(format!("sparse number {last} is not before the dense ones"));
-        }
-        if self.dense.len() > HOLES_MAX + 2 * self.dense_held() {
-            return Err(format!("{} places for {held} held messages", self.dense.len()));
+        self.stretches_from(0).try_for_each(Stretch::check)?;
+        if self.stretches_from(0).map(Stretch::count).sum::<u64>() != self.count() {
+            return Err("the stretches of held messages are miscounted".to_owned());
         }
         Ok(())
     }
 
-    fn dense_start(&self) -> u64 {
-        self.next_seq - number::count(self.dense.len())
+    fn stretches_from(&self, first: u64) -> impl Iterator<Item = &Stretch> {
+        let earlier = self.earlier.iter().flat_map(move |earlier| earlier.stretches.range(earlier.place_of(first)..));
+        earlier.map(Arc::as_ref).chain([&self.latest])
     }
 
-    fn dense_held(&self) -> usize {
-        place(self.count) - self.sparse.len()
-    }
-
-    fn tidy(&mut self) {
-        if self.count == 0 {
-            self.dense.clear();
-            if self.dense.capacity() > KEPT_PLACES_MAX {
-                self.dense = VecDeque::new();
-            }
-            return;
-        }
-        while let Some(None) = self.dense.front() {
-            self.dense.pop_front();
-        }
-        let held = self.dense_held();
-        if self.dense.len() > HOLES_MAX + 2 * held {
-            self.spill_from(self.next_seq, HOLES_MAX);
-        }
-    }
-
-    /// Moves messages from the deque's front to the tree until the deque has at most `holes_max` places more than twice
-    /// its messages. The deque ends before `end`.
-    fn spill_from(&mut self, end: u64, holes_max: usize) {
-        let mut held = self.dense_held();
-        let mut seq = end - number::count(self.dense.len());
-        while holes_max == 0 || self.dense.len() > holes_max + 2 * held {
-            let Some(place) = self.dense.pop_front() else { break };
-            if let Some(message) = place {
-                self.sparse.insert(seq, message);
-                held -= 1;
-            }
-            seq += 1;
-        }
+    #[cold]
+    fn close_stretch(&mut self) {
+        let next = Stretch::restored(self.latest.next_seq(), BTreeMap::new());
+        let earlier = self.earlier.get_or_insert_default();
+        earlier.count += self.latest.count();
+        earlier.stretches.push_back(Arc::new(std::mem::replace(&mut self.latest, next)));
     }
 }
 
-fn place(offset: u64) -> usize {
-    usize::try_from(offset).expect("a place in memory")
+/// Returns whether the numbers of a stretch show that all its messages are in the range.
+fn lies_in(stretch: &Stretch, range: SeqRange) -> bool {
+    let first = stretch.iter().next().map(|(seq, _)| seq);
+    first >= Some(range.first) && stretch.next_seq() - 1 <= range.last
 }
 
 #[cfg(test)]
@@ -369,7 +377,7 @@ mod tests {
             held.push(message(seq));
             assert_eq!(release(&mut held, seq, seq), [seq]);
         }
-        assert!(held.dense.len() <= HOLES_MAX + 2);
+        assert!(held.allocated() < 200 * size_of::<Taken>());
         assert_eq!(held.iter().map(|(seq, _)| seq).collect::<Vec<_>>(), [1]);
         assert_eq!(release(&mut held, 1, 1), [1]);
     }
@@ -395,5 +403,24 @@ mod tests {
         held.check().unwrap();
         assert_eq!(release(&mut held, 3, 9), [5, 9]);
         assert_eq!(release(&mut held, 1, 2), [2]);
+    }
+
+    #[test]
+    fn ranges_cross_stretches_and_a_clone_keeps_what_it_had() {
+        let (one, all) = (STRETCH_MESSAGES, 4 * STRETCH_MESSAGES + 5);
+        let mut held = holding(all);
+        let restored = HeldMessages::restored(all + 1, held.iter().map(|(seq, message)| (seq, *message)).collect());
+        for mut held in [held.clone(), restored] {
+            assert_eq!(release(&mut held, one, one + 1), [one, one + 1]);
+            assert_eq!(held.from(one - 1).map(|(seq, _)| seq).take(2).collect::<Vec<_>>(), [one - 1, one + 2]);
+            assert_eq!(held.get_mut(2 * one).map(|message| message.position), Some(2 * one));
+            let range = SeqRange { first: one - 1, last: all - 1 };
+            assert_eq!(held.count_in(range), all - one - 1);
+            let pile = held.take(range);
+            assert!(pile.messages().map(|message| message.position).eq([one - 1].into_iter().chain(one + 2..all)));
+            held.check().unwrap();
+            assert!(held.iter().map(|(seq, _)| seq).eq((1..one - 1).chain([all])));
+        }
+        assert!(release(&mut held, 0, u64::MAX).into_iter().eq(1..=all));
     }
 }

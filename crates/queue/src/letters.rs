@@ -5,11 +5,18 @@ mod runs;
 
 use std::collections::VecDeque;
 
+use capabilities::{Capability, DataFormat};
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
 use crate::{
-    DeadLetter, DeadLetterStrategy, DeadLetters, DeathReason, QueueConfig, Reference, held::Taken, lanes::Portion,
-    machine::NEVER, number, rows::Rows,
+    DeadLetter, DeadLetterStrategy, DeadLetters, DeathReason, QueueConfig, Reference,
+    held::Taken,
+    lanes::Portion,
+    live::Releaser,
+    machine::NEVER,
+    number,
+    remains::{Remains, STEP_MESSAGES},
+    rows::Rows,
 };
 use runs::Run;
 
@@ -266,17 +273,17 @@ impl Letters {
         (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
     }
 
-    /// Drops all letters, after calling `on_reference` with the slot of each.
-    pub(crate) fn clear(&mut self, on_reference: impl FnMut(Reference)) {
-        self.for_each_reference(on_reference);
-        self.counters.dropped += self.count();
-        self.pending = Rows::default();
-        self.runs = VecDeque::new();
-        self.in_runs = 0;
-        self.retries.clear();
-        (self.withheld, self.withheld_bytes) = (Vec::new(), 0);
-        (self.bytes, self.outstanding, self.outstanding_bytes) = (0, 0, 0);
-        self.told_up_to = self.next_number - 1;
+    /// Drops all letters, and releases them. Very many are left to `remains`.
+    pub(crate) fn clear(&mut self, format: DataFormat, releaser: &mut Releaser<'_>, remains: &mut Remains) {
+        let counters = LetterCounters { dropped: self.counters.dropped + self.count(), ..self.counters };
+        let (next_number, told_up_to) = (self.next_number, self.next_number - 1);
+        let all = std::mem::replace(self, Letters { next_number, told_up_to, counters, ..Letters::default() });
+        if all.count() <= STEP_MESSAGES || !format.has(Capability::BoundedCommands) {
+            return all.for_each_reference(|slots| releaser.release(slots.index, slots.count));
+        }
+        let unnumbered = all.retries.iter().map(|(_, letter)| letter).chain(&all.withheld);
+        unnumbered.for_each(|letter| releaser.release(letter.index, 1));
+        remains.add_letters(all);
     }
 
     /// Drops the letters of the log entries for which `is_dropped` holds, and calls `release` with the index of each. Returns
@@ -362,7 +369,7 @@ impl Letters {
     }
 
     /// Merges the rows and the runs from a number on.
-    fn pending_from(&self, first: u64) -> impl Iterator<Item = (u64, Letter)> + '_ {
+    pub(crate) fn pending_from(&self, first: u64) -> impl Iterator<Item = (u64, Letter)> + '_ {
         let mut rows = self.pending.iter_from(first).map(Letter::from_row).peekable();
         let passed = self.runs.partition_point(|run| run.first_number + u64::from(run.count) <= first);
         let runs = self.runs.range(passed..).flat_map(Run::letters);

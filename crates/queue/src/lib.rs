@@ -11,6 +11,7 @@
 //! The machine also hosts the group's streams, which are a [`stream::Machine`].
 
 mod backlog;
+mod block_map;
 mod check;
 mod command;
 mod commands;
@@ -32,6 +33,7 @@ mod machine;
 mod moves;
 mod number;
 mod outcome;
+mod pile;
 mod producers;
 mod progress;
 mod queue;

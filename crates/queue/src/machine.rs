@@ -3,7 +3,8 @@
 //!
 //! Committed entries enter through [`Machine::apply_entry`]. Each command has a file under `commands`.
 
-pub(crate) mod deadlines;
+pub(crate) mod closing;
+mod deadlines;
 mod from_backup;
 mod reissue;
 mod time;
@@ -69,6 +70,8 @@ pub struct Machine {
     pub(crate) streams: stream::Machine,
     pub(crate) format: DataFormat,
     pub(crate) sessions: Sessions,
+    /// The sessions that have ended but are still in a queue, each with whether its node was lost. They are not in `sessions`.
+    pub(crate) closing: BTreeMap<(QueueId, SessionId), bool>,
     pub(crate) producers: Producers,
     pub(crate) live: LiveCounts,
     pub(crate) remains: Remains,
@@ -126,7 +129,7 @@ impl Machine {
     /// Returns when the next [`Command::Tick`](crate::Command::Tick) is due, or `None` if no timer is set. The deadline
     /// may be too early, which that tick corrects, but never too late.
     pub fn next_deadline(&self) -> Option<Timestamp> {
-        if !self.remains.is_empty() {
+        if !self.remains.is_empty() || !self.closing.is_empty() {
             return Some(Timestamp(0));
         }
         self.deadlines.first().map(|(deadline, _)| deadline).into_iter().chain(self.streams.next_deadline()).min()
@@ -257,6 +260,7 @@ impl Machine {
         out: &mut Outcome,
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
+        self.finish_closing(id, out);
         let latest = self.latest_time();
         let allowed = if self.has(Capability::BoundedCommands) {
             ENTRY_WORK_MAX.saturating_sub(self.entry_work).max(COMMAND_WORK_MIN)
@@ -323,19 +327,14 @@ impl Machine {
         let Some(mut queue) = self.queues.remove(&id) else { return 0 };
         let depth = queue.depth();
         let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
-        if queue.leaves_remains(self.format.has(Capability::BoundedCommands)) {
-            let queue = Arc::make_mut(&mut queue);
-            self.remains.add_ready(std::mem::take(&mut queue.lanes));
-            queue.index.iter_mut().for_each(|index| self.remains.add_ready(std::mem::take(&mut index.ready)));
-            self.remains.add_delayed(queue.delayed.take());
-            self.remains.release(&mut releaser);
-        }
-        queue.release_all(&mut releaser);
+        // A checkpoint may share it.
+        Arc::make_mut(&mut queue).release_all(self.format, &mut releaser, &mut self.remains);
         releaser.finish();
         out.cancelled.extend(queue.cancelled(id));
         for session in queue.sessions() {
             self.sessions.remove(session, id);
         }
+        self.take_closing(id);
         self.deadlines.change(id, queue.registered, NEVER);
         self.ended.insert(id);
         self.moves.forget(id);
@@ -348,6 +347,7 @@ impl Machine {
         let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
         self.remains.release(&mut releaser);
         releaser.finish();
+        self.continue_closing(ENTRY_WORK_MAX / 2, out);
         let mut budget = TICK_WORK_MAX;
         while budget > 0
             && (self.entry_work < ENTRY_WORK_MAX || !self.has(Capability::BoundedCommands))

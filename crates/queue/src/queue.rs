@@ -16,10 +16,12 @@ mod legacy_stream;
 mod limits;
 mod lost;
 mod prepared;
+mod purge;
 mod serve;
 mod settle;
 
-pub(crate) use catch_up::Batch;
+pub(crate) use catch_up::Fate;
+pub(crate) use delayed::TAIL;
 pub(crate) use due::unlimited_budget;
 pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
 pub use find::Place;
@@ -250,7 +252,7 @@ impl Queue {
             && self.keyed.is_none()
             && let Some(letters) = &mut self.letters
         {
-            letters.clear(|slots| work.releaser.release(slots.index, slots.count));
+            letters.clear(work.format, &mut work.releaser, work.remains);
         }
     }
 
@@ -312,40 +314,6 @@ impl Queue {
         self.config.is_paused
             || self.is_catching_up()
             || self.prepared.as_ref().is_some_and(|prepared| prepared.halting_locks > 0)
-    }
-
-    /// Drops all messages that no consumer holds and returns how many there were; drops waiting dead letters too.
-    pub(crate) fn purge(&mut self, work: &mut Work<'_>) -> u64 {
-        self.continue_batches(&mut unlimited_budget(), work);
-        self.forget_refusals(|_| true);
-        let is_large = self.leaves_remains(work.format.has(Capability::BoundedCommands));
-        let mut purged = self.ready();
-        if is_large && self.index.is_none() {
-            purged += self.delayed.as_ref().map_or(0, |delayed| delayed.count());
-            work.remains.add_delayed(self.delayed.take());
-        }
-        purged += self.purge_delayed(work);
-        let releaser = &mut work.releaser;
-        let labelled = self.index.as_mut().map(|index| index.purge(&self.lanes, &self.consumers));
-        for mut lanes in labelled.into_iter().chain([std::mem::take(&mut self.lanes)]) {
-            if is_large {
-                work.remains.add_ready(lanes);
-            } else {
-                lanes.clear(|slots| releaser.remove(slots));
-            }
-        }
-        if is_large {
-            work.remains.release(releaser);
-            self.keep_keys_of_held();
-        }
-        // The dead letters of keyed state are wills.
-        if self.keyed.is_none()
-            && let Some(letters) = &mut self.letters
-        {
-            letters.clear(|slots| releaser.release(slots.index, slots.count));
-        }
-        self.counters.purged += purged;
-        purged
     }
 
     /// Adds a consumer. There must be none with that key.
@@ -438,9 +406,7 @@ impl Queue {
             self.due_at = self.due_at.min(keyed.next_due());
         }
         if let Some(index) = &mut self.index {
-            let held = self.consumers.get(slot).held.iter().map(|(_, message)| message);
-            let orphans = self.prepared.iter().flat_map(|prepared| prepared.orphans_of(key));
-            index.unsubscribe(order, held.chain(orphans).map(|message| message.position), now);
+            index.unsubscribe(order, now);
             self.due_at = self.due_at.min(index.columns_due());
         }
         self.consumers.detach(slot);
@@ -464,11 +430,6 @@ impl Queue {
         }
     }
 
-    /// Releases the references of all messages to their log entries, when the queue is removed.
-    pub(crate) fn release_all(&self, releaser: &mut Releaser<'_>) {
-        self.for_each_reference(|slots| releaser.release(slots.index, slots.count));
-    }
-
     /// Calls `on_reference` with the slots that messages refer to.
     pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         self.all_lanes().for_each(|lanes| lanes.for_each_reference(&mut on_reference));
@@ -477,7 +438,7 @@ impl Queue {
         self.keyed.iter().for_each(|keyed| keyed.for_each_reference(&mut on_reference));
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.iter());
         delayed.for_each(|(_, message, _)| on_reference(Reference::of_message(&message)));
-        self.unacked_messages().map(Reference::of_message).for_each(on_reference);
+        self.unacked_messages().for_each(|message| on_reference(Reference::of_message(&message)));
     }
 
     /// A cancellation for each attached consumer, for when the queue is gone.
@@ -502,7 +463,7 @@ impl Queue {
             ready_bytes: self.all_lanes().map(Lanes::bytes).sum::<u64>()
                 + self.stream.as_deref().map_or(0, stream::Index::bytes)
                 + self.keyed.as_ref().map_or(0, |keyed| keyed.retention.bytes()),
-            unacked: self.unacked - self.returning(),
+            unacked: self.unacked - self.returning() - self.purging(),
             unacked_bytes: self.unacked_bytes,
             delayed: self.delayed.as_ref().map_or(0, |delayed| delayed.count()),
             delayed_bytes: self.delayed.as_ref().map_or(0, |delayed| delayed.bytes()),

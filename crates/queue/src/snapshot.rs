@@ -8,6 +8,7 @@
 //! node     = id | 1 or 0 | fenced boot | 1 or 0 | boot | last seq, where 0 says that what follows is not there
 //! format   = tag 52 | number (5), then
 //! remains  = tag 55 | index | first slot | count (5), for messages that are gone but not released, then
+//! closing  = tag 59 | queue | node | serial | 1 or 0: its node was lost (5), for sessions that are still to end, then
 //! ended    = tag 6 | id (2), for all queues that are over, then
 //! source   = tag 9 | id | greatest number | how many | refused number - number before, each (2), then
 //! receipt  = tag 16 | source | used at | runs | rejections | first position and last - first, for each run | position
@@ -26,7 +27,8 @@
 //! rare     = tag 53 | dropped offline | earlier duplicates | 1 or 0: it awaits its letters (5), unless all are zero
 //! plain    = tag 54 | the priority of messages with none or 0 (5), unless the queue is empty
 //! behind   = tag 56 | 1 or 0: it has expired messages (5), if work is left for ticks, then each message that was
-//! given up = tag 57 | kind | 1 or 0: its node was lost | node | serial | number | message
+//! given up = tag 57 | kind | 1 or 0: its node was lost | node | serial | number | message, or
+//! purged   = tag 58 | 1 or 0: it was never ready | message
 //! run      = tag 15 | offset, index and time, each - that of the run before | first slot | count | bytes | 1 or 0: it
 //!                  begins a segment; only in streams of data format 2
 //! place    = tag 8 | priority | position | expiry of the pieces that follow, unless they continue those before (2)
@@ -169,6 +171,8 @@ const TAG_PLAIN_PRIORITY: u8 = 54;
 const TAG_REMAINS: u8 = 55;
 const TAG_BEHIND: u8 = 56;
 const TAG_GIVEN_UP: u8 = 57;
+const TAG_PURGED: u8 = 58;
+const TAG_CLOSING: u8 = 59;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

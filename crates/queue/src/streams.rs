@@ -9,7 +9,11 @@ use types::{QueueId, SessionId};
 
 pub(crate) use self::read::{consumers, peek, stats};
 use crate::{
-    CancelReason, Cancelled, Command, Machine, Outcome, Refusal, Reply, commands::Scope, legacy_stream, live::Releaser,
+    CancelReason, Cancelled, Command, Machine, Outcome, Refusal, Reply,
+    commands::Scope,
+    legacy_stream,
+    live::Releaser,
+    remains::{Remains, STEP_MESSAGES},
 };
 
 impl References for Releaser<'_> {
@@ -19,6 +23,30 @@ impl References for Releaser<'_> {
 
     fn release(&mut self, index: u64, count: u32) {
         Releaser::release(self, index, count);
+    }
+}
+
+/// Leaves very many references to ticks.
+struct InSteps<'a> {
+    releaser: Releaser<'a>,
+    /// `None` before data format 5.
+    remains: Option<&'a mut Remains>,
+}
+
+impl References for InSteps<'_> {
+    fn acquire(&mut self, count: u32) -> bool {
+        self.releaser.acquire(count)
+    }
+
+    fn release(&mut self, index: u64, count: u32) {
+        self.releaser.release(index, count);
+    }
+
+    fn release_runs(&mut self, dropped: stream::Index) {
+        match &mut self.remains {
+            Some(remains) if dropped.messages() > STEP_MESSAGES => remains.add_runs(dropped),
+            Some(_) | None => self.releaser.release_runs(dropped),
+        }
     }
 }
 
@@ -37,10 +65,12 @@ impl Machine {
     ) -> R {
         let Scope { index, session, slots_before, slots } = *scope;
         let latest = self.latest_time();
-        let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
-        let mut cx = Context { now: self.time, latest, index, session, slots_before, slots, references: &mut releaser };
+        let remains = self.has(Capability::BoundedCommands).then_some(&mut self.remains);
+        let mut references = InSteps { releaser: Releaser::new(&mut self.live, &mut out.dead), remains };
+        let mut cx =
+            Context { now: self.time, latest, index, session, slots_before, slots, references: &mut references };
         let result = work(&mut self.streams, &mut cx);
-        releaser.finish();
+        references.releaser.finish();
         result
     }
 

@@ -2,7 +2,7 @@
 
 use types::{ConsumerKey, QueueId, SessionId, Timestamp};
 
-use crate::{EntryKind, Key, Name, Retention};
+use crate::{EntryKind, Index, Key, Name, Retention};
 
 /// One command to the stream machine. Each except `Create` is refused with `NoSuchStream` if its stream does not exist.
 ///
@@ -148,6 +148,11 @@ pub trait References {
 
     /// Removes references to an entry.
     fn release(&mut self, index: u64, count: u32);
+
+    /// Removes the references of runs that a stream has dropped. There may be millions, so the host may do that later.
+    fn release_runs(&mut self, dropped: Index) {
+        dropped.runs().for_each(|run| self.release(run.index, run.count));
+    }
 }
 
 /// The entry and the chunk that a command is in.

@@ -62,7 +62,7 @@ impl Run {
 /// block is empty.
 #[derive(Clone, Debug, Default)]
 pub struct Index {
-    blocks: VecDeque<Arc<VecDeque<Run>>>,
+    blocks: VecDeque<Arc<Block>>,
     messages: u64,
     /// The sum of the bodies. Unit: bytes.
     bytes: u64,
@@ -70,6 +70,21 @@ pub struct Index {
     open_weight: u64,
     /// The number of runs that begin a segment.
     boundaries: u64,
+}
+
+/// Consecutive runs with their sums, by which a trim passes them at once.
+#[derive(Clone, Debug, Default)]
+struct Block {
+    runs: VecDeque<Run>,
+    messages: u64,
+    bytes: u64,
+    boundaries: u64,
+}
+
+impl Block {
+    fn weight(&self) -> u64 {
+        self.bytes + MESSAGE_BYTES * self.messages
+    }
 }
 
 impl Index {
@@ -85,7 +100,7 @@ impl Index {
 
     /// Estimates the allocated memory, with that of the value itself, in constant time. Unit: bytes.
     pub fn allocated(&self) -> usize {
-        let last = self.blocks.back().map_or(0, |block| block.capacity());
+        let last = self.blocks.back().map_or(0, |block| block.runs.capacity());
         size_of::<Self>() + (self.blocks.len().saturating_sub(1) * BLOCK_RUNS + last) * size_of::<Run>()
     }
 
@@ -100,20 +115,53 @@ impl Index {
         self.bytes += run.bytes;
         self.boundaries += u64::from(run.begins_segment);
         self.open_weight = run.weight() + if run.begins_segment { 0 } else { self.open_weight };
-        match self.blocks.back_mut().filter(|block| block.len() < BLOCK_RUNS) {
-            Some(block) => Arc::make_mut(block).push_back(run),
-            None => self.blocks.push_back(Arc::new([run].into())),
+        if self.blocks.back().is_none_or(|block| block.runs.len() >= BLOCK_RUNS) {
+            self.blocks.push_back(Arc::new(Block { runs: VecDeque::with_capacity(1), ..Block::default() }));
+        }
+        if let Some(block) = self.blocks.back_mut().map(Arc::make_mut) {
+            block.runs.push_back(run);
+            block.messages += u64::from(run.count);
+            block.bytes += run.bytes;
+            block.boundaries += u64::from(run.begins_segment);
         }
     }
 
     /// Drops the oldest segments while the stream is too large.
-    pub fn trim(&mut self, retention: &Retention, mut dropped: impl FnMut(Run)) {
-        while retention.bytes.is_some_and(|most| self.weight() > most.max(self.open_weight)) {
-            self.pop().into_iter().for_each(&mut dropped);
-            while self.runs().next().is_some_and(|run| !run.begins_segment) {
-                self.pop().into_iter().for_each(&mut dropped);
+    pub fn trim(&mut self, retention: &Retention, dropped: impl FnMut(Run)) {
+        self.split_oversize(retention).runs().copied().for_each(dropped);
+    }
+
+    /// Does as [`Index::trim`], and returns what it has dropped. It looks at the runs of only a few blocks.
+    pub(crate) fn split_oversize(&mut self, retention: &Retention) -> Index {
+        let mut dropped = Index::default();
+        let Some(most) = retention.bytes else { return dropped };
+        let mut is_inside_segment = false;
+        while let Some(block) = self.blocks.front() {
+            let limit = most.max(self.open_weight);
+            let continues_segment = is_inside_segment && block.runs.front().is_some_and(|run| !run.begins_segment);
+            if self.weight() <= limit && !continues_segment {
+                break;
             }
+            if self.weight() - block.weight() > limit || (is_inside_segment && block.boundaries == 0) {
+                self.move_block(&mut dropped);
+            } else {
+                self.pop().into_iter().for_each(|run| dropped.push(run));
+            }
+            is_inside_segment = true;
         }
+        dropped
+    }
+
+    fn move_block(&mut self, to: &mut Index) {
+        let Some(block) = self.blocks.pop_front() else { return };
+        self.messages -= block.messages;
+        self.bytes -= block.bytes;
+        self.boundaries -= block.boundaries;
+        self.open_weight = self.open_weight.min(self.weight());
+        to.messages += block.messages;
+        to.bytes += block.bytes;
+        to.boundaries += block.boundaries;
+        to.blocks.push_back(block);
     }
 
     /// Drops the runs for which `is_dropped` holds. The others keep their offsets and segments.
@@ -146,21 +194,24 @@ impl Index {
 
     /// Returns all runs, the oldest first.
     pub fn runs(&self) -> impl DoubleEndedIterator<Item = &Run> {
-        self.blocks.iter().flat_map(|block| block.iter())
+        self.blocks.iter().flat_map(|block| block.runs.iter())
     }
 
     pub(crate) fn relocate(&mut self, copy_of: &dyn Fn(MessageRef, u32) -> MessageRef) {
-        for run in self.blocks.iter_mut().flat_map(Arc::make_mut) {
+        for run in self.blocks.iter_mut().flat_map(|block| &mut Arc::make_mut(block).runs) {
             let copy = copy_of(MessageRef { index: run.index, slot: run.first_slot }, run.count);
             (run.index, run.first_slot) = (copy.index, copy.slot);
         }
     }
 
     /// Removes the oldest run.
-    fn pop(&mut self) -> Option<Run> {
+    pub fn pop(&mut self) -> Option<Run> {
         let block = Arc::make_mut(self.blocks.front_mut()?);
-        let run = block.pop_front()?;
-        if block.is_empty() {
+        let run = block.runs.pop_front()?;
+        block.messages -= u64::from(run.count);
+        block.bytes -= run.bytes;
+        block.boundaries -= u64::from(run.begins_segment);
+        if block.runs.is_empty() {
             self.blocks.pop_front();
         }
         self.messages -= u64::from(run.count);
@@ -172,15 +223,15 @@ impl Index {
 
     /// Returns the last run that begins before an offset, by binary search.
     fn last_run_before(&self, offset: u64) -> Option<&Run> {
-        let blocks = self.blocks.partition_point(|block| block.front().is_some_and(|run| run.offset < offset));
-        let block = self.blocks.get(blocks.checked_sub(1)?)?;
+        let blocks = self.blocks.partition_point(|block| block.runs.front().is_some_and(|run| run.offset < offset));
+        let block = &self.blocks.get(blocks.checked_sub(1)?)?.runs;
         block.get(block.partition_point(|run| run.offset < offset) - 1)
     }
 
     /// Returns the runs after all that `is_before` holds for, by binary search.
     fn runs_after(&self, is_before: impl Fn(&Run) -> bool) -> impl Iterator<Item = &Run> {
-        let first = self.blocks.partition_point(|block| block.back().is_some_and(&is_before));
-        self.blocks.range(first..).flat_map(move |block| block.range(block.partition_point(&is_before)..))
+        let first = self.blocks.partition_point(|block| block.runs.back().is_some_and(&is_before));
+        self.blocks.range(first..).flat_map(move |block| block.runs.range(block.runs.partition_point(&is_before)..))
     }
 
     fn weight(&self) -> u64 {

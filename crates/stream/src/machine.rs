@@ -81,7 +81,7 @@ impl Machine {
     /// Deletes a stream with its entries, and releases its messages. Returns it as it was.
     pub fn delete(&mut self, id: QueueId, references: &mut dyn References) -> Option<Arc<Stream>> {
         let stream = self.remove(id)?;
-        stream.index.runs().for_each(|run| references.release(run.index, run.count));
+        references.release_runs(stream.index.clone());
         Some(stream)
     }
 

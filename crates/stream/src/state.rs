@@ -137,7 +137,7 @@ impl Stream {
 
     /// Drops the segments that are beyond the stream's size.
     pub(crate) fn trim(&mut self, cx: &mut Context<'_>) {
-        self.index.trim(&self.retention, |run| cx.references.release(run.index, run.count));
+        cx.references.release_runs(self.index.split_oversize(&self.retention));
     }
 
     /// Drops the messages that are too old, as far as the budget goes.

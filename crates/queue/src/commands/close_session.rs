@@ -5,8 +5,7 @@ use crate::{Machine, Outcome, Reply};
 use super::Scope;
 
 pub(super) fn apply(machine: &mut Machine, scope: &Scope, out: &mut Outcome) -> Reply {
-    for queue in machine.sessions.close(scope.session) {
-        machine.close_session_in(queue, scope.session, out);
-    }
+    let queues = machine.sessions.close(scope.session);
+    machine.close_sessions(queues.into_iter().map(|queue| (scope.session, queue)), out);
     Reply::Done
 }

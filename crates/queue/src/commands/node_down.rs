@@ -9,9 +9,8 @@ pub(super) fn apply(machine: &mut Machine, node: NodeId, boot: u64, sessions_up_
     let since =
         machine.producers().into_iter().find(|producer| producer.node == node && boot == 0 && machine.epoch() > 0);
     machine.producers.fence(node, since.map_or(boot, |producer| producer.boot));
-    for (session, queue) in machine.sessions.close_node(node, sessions_up_to) {
-        machine.close_session_in(queue, session, out);
-    }
+    let pairs = machine.sessions.close_node(node, sessions_up_to);
+    machine.close_sessions(pairs.into_iter(), out);
     Reply::Done
 }
 

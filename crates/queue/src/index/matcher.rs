@@ -154,20 +154,12 @@ impl DeliveryIndex {
         self.set_has_capacity(consumer.order, consumer.capacity() > 0);
     }
 
-    /// Removes a consumer. `unacked` has the positions of the messages by which it may own groups.
-    pub(crate) fn unsubscribe(&mut self, consumer: u64, unacked: impl Iterator<Item = u64>, now: Timestamp) {
+    /// Removes a consumer. The groups that it still owns keep their offers, which nobody takes.
+    pub(crate) fn unsubscribe(&mut self, consumer: u64, now: Timestamp) {
         self.set_has_capacity(consumer, false);
         // The queue also calls this for `basic.get`, and for consumers that were cancelled before. Neither is a subscriber.
         if let Some(column) = self.subscribers.remove(&consumer).and_then(|subscriber| subscriber.column) {
             self.leave_column(column, now);
-            if self.groups_owned.contains_key(&owner_key(consumer)) {
-                // A restored index has no selector for it, so its groups are offered anew without one.
-                let groups: BTreeSet<u64> = unacked
-                    .filter(|position| self.not_ready.get(position).is_some_and(|state| state.is_owned))
-                    .filter_map(|position| Some(self.labelled(position)?.group))
-                    .collect();
-                groups.into_iter().for_each(|group| self.refresh(group));
-            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{DeliveryIndex, GroupBacklog, Matcher, Table};
+use super::{DeliveryIndex, GroupBacklog, Matcher, Table, matcher::owner_of};
 use crate::{consumers::Consumers, lanes::Lanes, number, queue::Queue};
 
 impl DeliveryIndex {
@@ -11,19 +11,22 @@ impl DeliveryIndex {
         self.behind_heads = Table::default();
         self.matcher = Matcher::default();
         self.groups_owned.clear();
-        for backlog in self.group_backlogs.values_mut() {
-            *backlog = GroupBacklog::new(backlog.turn, backlog.match_key, backlog.is_draining);
-        }
+        self.group_backlogs.rewrite(|_, old| Some(GroupBacklog::new(old.turn, old.match_key, old.is_draining)));
         // The clone shares the blocks of rows, and lets the loop change the index.
         for labelled in self.labelled.clone().iter() {
-            match self.not_ready.get(&labelled.position) {
-                Some(state) if state.is_owned => self.group_backlogs.entry(labelled.group).or_default().unacked += 1,
+            match self.not_ready.get(labelled.position) {
+                Some(state) if state.is_owned => {
+                    let mut backlog = self.group_backlogs.get(labelled.group).copied().unwrap_or_default();
+                    backlog.unacked += 1;
+                    self.group_backlogs.insert(labelled.group, backlog);
+                }
                 Some(_) if !self.is_in_ordered_group(labelled) => {}
                 Some(_) | None => self.schedule(labelled),
             }
         }
-        self.group_backlogs.retain(|_, backlog| !backlog.is_empty());
-        let owned = self.group_backlogs.values().filter(|backlog| backlog.unacked > 0 && !backlog.is_draining);
+        self.group_backlogs.rewrite(|_, backlog| (!backlog.is_empty()).then_some(*backlog));
+        let backlogs = self.group_backlogs.iter().map(|(_, backlog)| backlog);
+        let owned = backlogs.filter(|backlog| backlog.unacked > 0 && !backlog.is_draining);
         for owner in owned.filter_map(|backlog| backlog.match_key) {
             *self.groups_owned.entry(owner).or_default() += 1;
         }
@@ -39,7 +42,7 @@ impl DeliveryIndex {
             Lanes::in_order([&ready, unlabelled], 0).for_each(|message| self.forget(message.position));
             self.clear_pending();
         } else {
-            self.not_ready.retain(|position, _| !unlabelled.has(*position));
+            self.not_ready.rewrite(|position, state| (!unlabelled.has(position)).then_some(*state));
             self.forget_ready(consumers);
         }
         ready
@@ -49,9 +52,15 @@ impl DeliveryIndex {
     fn forget_ready(&mut self, consumers: &Consumers) {
         let labelled = std::mem::take(&mut self.labelled);
         let match_keys = std::mem::take(&mut self.match_keys);
-        for position in self.not_ready.keys() {
-            labelled.with_first(*position).for_each(|row| _ = self.labelled.insert(row));
-            match_keys.with_first(*position).for_each(|row| _ = self.match_keys.insert(row));
+        let backlogs = std::mem::take(&mut self.group_backlogs);
+        for (position, _) in self.not_ready.iter() {
+            match_keys.with_first(position).for_each(|row| _ = self.match_keys.insert(row));
+            let Some(row) = labelled.with_first(position).next() else { continue };
+            self.labelled.insert(row);
+            // Only an ordered group has a backlog without ready messages.
+            if let Some(backlog) = backlogs.get(row.group) {
+                self.group_backlogs.insert(row.group, *backlog);
+            }
         }
         self.rebuild(consumers);
     }
@@ -74,18 +83,23 @@ impl DeliveryIndex {
     /// Checks the index against its queue. A restore refuses a snapshot for which this fails.
     pub(crate) fn check(&self, queue: &Queue) -> Result<(), String> {
         self.ready.check()?;
-        let present = self.labelled.iter().map(|row| row.position).filter(|at| !self.not_ready.contains_key(at));
-        if !present.eq(Lanes::in_order([&self.ready], 0).map(|message| message.position))
-            || self.labelled.len() != self.ready.messages() + number::count(self.not_ready.len())
+        // Purged messages keep their labels until their step comes.
+        let purged: BTreeSet<u64> = queue.purged_messages().map(|message| message.position).collect();
+        let positions = self.labelled.iter().map(|row| row.position);
+        let waiting = positions.filter(|at| self.not_ready.get(*at).is_none() && !purged.contains(at));
+        let is_stale = |at: &&u64| self.labelled(**at).is_some() && self.not_ready.get(**at).is_none();
+        if !waiting.eq(Lanes::in_order([&self.ready], 0).map(|message| message.position))
+            || self.labelled.len()
+                != self.ready.messages() + number::count(self.not_ready.len() + purged.iter().filter(is_stale).count())
         {
             return Err("the labels are not those of the ready messages".to_owned());
         }
         let unacked: BTreeSet<u64> = queue.unacked_messages().map(|message| message.position).collect();
         let delayed = queue.delayed.iter().flat_map(|delayed| delayed.iter());
         let delayed: BTreeSet<u64> = delayed.map(|(_, message, _)| message.position).collect();
-        for (position, state) in &self.not_ready {
-            let waits = || delayed.contains(position) || queue.lanes.has(*position);
-            if !unacked.contains(position) && (state.is_owned || !waits()) {
+        for (position, state) in self.not_ready.iter() {
+            let waits = || delayed.contains(&position) || queue.lanes.has(position);
+            if !unacked.contains(&position) && (state.is_owned || !waits()) {
                 return Err("a message that has left is still labelled".to_owned());
             }
         }
@@ -102,12 +116,20 @@ impl DeliveryIndex {
     }
 
     fn equals_rebuilt(&self, consumers: &Consumers) -> bool {
-        let mut other = self.clone();
+        let (mut own, mut other) = (self.clone(), self.clone());
+        // The selector of a cancelled owner is forgotten, but its offers were made with it.
+        for (group, backlog) in self.group_backlogs.iter() {
+            if backlog.unacked > 0
+                && backlog.match_key.is_some_and(|key| !self.subscribers.contains_key(&owner_of(key)))
+            {
+                own.refresh(group);
+            }
+        }
         other.rebuild(consumers);
-        self.group_backlogs == other.group_backlogs
-            && self.groups_owned == other.groups_owned
-            && self.matcher.ready_consumers == other.matcher.ready_consumers
-            && self.behind_heads.iter().eq(other.behind_heads.iter())
-            && self.matcher.offers.iter().eq(other.matcher.offers.iter())
+        own.group_backlogs.iter().eq(other.group_backlogs.iter())
+            && own.groups_owned == other.groups_owned
+            && own.matcher.ready_consumers == other.matcher.ready_consumers
+            && own.behind_heads.iter().eq(other.behind_heads.iter())
+            && own.matcher.offers.iter().eq(other.matcher.offers.iter())
     }
 }

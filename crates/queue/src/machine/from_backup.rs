@@ -47,6 +47,7 @@ impl Machine {
         for (session, command) in commands {
             commands::apply(self, &Scope { session, ..Scope::default() }, &command, out);
         }
+        self.continue_closing(u64::MAX, out);
         self.serve_waiting(out);
         let age_ms = now.0.saturating_sub(self.time.0);
         self.time = self.time.max(now);

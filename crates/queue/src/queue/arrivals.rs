@@ -75,7 +75,7 @@ impl Queue {
         kept.push((self.next_position, now));
         // The search for the oldest message must stay cheap.
         if self.delayed.is_none() && self.unacked <= crate::number::count(crate::PEEKED_MAX) {
-            let unacked = self.unacked_messages().copied();
+            let unacked = self.unacked_messages();
             let oldest = unacked.chain(self.oldest()).map(|message| message.position).min().unwrap_or(u64::MAX);
             kept.drain(..kept.partition_point(|(position, _)| *position <= oldest).saturating_sub(1));
         }

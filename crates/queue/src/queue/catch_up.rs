@@ -9,12 +9,14 @@ use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Verdict, Work};
-use crate::{
-    Overflow, SettlementKind,
-    held::{HeldMessages, Taken},
-    lanes::Lanes,
-    remains::STEP_MESSAGES,
-};
+use crate::{Overflow, Reference, SettlementKind, held::Taken, lanes::Lanes, pile::Pile};
+
+/// A command deals with this many held messages itself, even if its entry has no budget left.
+const AT_ONCE_MESSAGES: u64 = 1000;
+/// What a message with labels takes of a budget. Any other takes 1.
+const INDEXED_WEIGHT: u64 = 4;
+/// The most messages whose labels or keys one command looks at.
+pub(crate) const INDEXED_STEP_MESSAGES: u64 = 16_384;
 
 /// The unfinished work of a queue.
 #[derive(Clone, Debug, Default)]
@@ -24,13 +26,24 @@ pub(crate) struct Behind {
     pub(crate) batches: VecDeque<Batch>,
 }
 
-/// All messages that a consumer has held and given up. They are unacknowledged until their step comes.
+/// Messages that a consumer has given up, or that were purged. Each counts in `Queue::unacked` until its step comes.
 #[derive(Clone, Debug)]
 pub(crate) struct Batch {
-    pub(crate) consumer: ConsumerKey,
-    pub(crate) kind: SettlementKind,
-    pub(crate) is_node_loss: bool,
-    pub(crate) messages: HeldMessages,
+    pub(crate) fate: Fate,
+    pub(crate) messages: Pile,
+}
+
+/// What becomes of the messages of a [`Batch`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Purged,
+    GivenUp { consumer: ConsumerKey, kind: SettlementKind, is_node_loss: bool },
+}
+
+impl Fate {
+    fn is_return(self) -> bool {
+        matches!(self, Fate::GivenUp { kind: SettlementKind::Return { .. }, .. })
+    }
 }
 
 impl Queue {
@@ -42,9 +55,38 @@ impl Queue {
 
     /// Returns the number of messages that are on their way back. Clients are told that they are ready.
     pub(crate) fn returning(&self) -> u64 {
+        self.count_batched(Fate::is_return)
+    }
+
+    /// Returns the number of purged messages that are still in batches.
+    pub(crate) fn purging(&self) -> u64 {
+        self.count_batched(|fate| fate == Fate::Purged)
+    }
+
+    /// Returns those messages.
+    pub(crate) fn purged_messages(&self) -> impl Iterator<Item = Taken> {
         let batches = self.behind.iter().flat_map(|behind| &behind.batches);
-        let returns = batches.filter(|batch| matches!(batch.kind, SettlementKind::Return { .. }));
-        returns.map(|batch| batch.messages.count()).sum()
+        batches.filter(|batch| batch.fate == Fate::Purged).flat_map(|batch| batch.messages.messages())
+    }
+
+    fn count_batched(&self, is_counted: impl Fn(Fate) -> bool) -> u64 {
+        let batches = self.behind.iter().flat_map(|behind| &behind.batches);
+        batches.filter(|batch| is_counted(batch.fate)).map(|batch| batch.messages.count()).sum()
+    }
+
+    /// Purges the messages that are on their way back, and returns their number.
+    pub(super) fn purge_returning(&mut self) -> u64 {
+        let count = self.returning();
+        let batches = self.behind.iter_mut().flat_map(|behind| &mut behind.batches);
+        batches.filter(|batch| batch.fate.is_return()).for_each(|batch| batch.fate = Fate::Purged);
+        count
+    }
+
+    /// Adds a batch of purged messages, which the caller has counted as unacknowledged.
+    pub(super) fn add_purged(&mut self, messages: Pile) {
+        if messages.count() > 0 {
+            self.behind.get_or_insert_default().batches.push_back(Batch { fate: Fate::Purged, messages });
+        }
     }
 
     /// Returns whether a consumer that finds nothing has to ask again.
@@ -75,10 +117,18 @@ impl Queue {
         }
     }
 
-    /// Takes over all messages of a consumer, if they are more than one step. Returns whether it has.
-    pub(super) fn give_up_in_steps(&mut self, slot: u32, range: SeqRange, verdict: Verdict, work: &Work<'_>) -> bool {
+    /// Takes over a consumer's messages in the range, if they exceed the entry's budget. Returns whether it has.
+    pub(super) fn give_up_in_steps(
+        &mut self,
+        slot: u32,
+        range: SeqRange,
+        verdict: Verdict,
+        work: &mut Work<'_>,
+    ) -> bool {
+        let weight = self.weight();
         let consumer = self.consumers.get_mut(slot);
-        if consumer.held.count() <= STEP_MESSAGES || !work.format.has(Capability::BoundedCommands) {
+        let most = consumer.held.count().min(range.last.saturating_sub(range.first).saturating_add(1));
+        if most <= AT_ONCE_MESSAGES || !work.format.has(Capability::BoundedCommands) {
             return false;
         }
         let kind = match verdict {
@@ -87,52 +137,62 @@ impl Queue {
             Verdict::Return { failed } => SettlementKind::Return { failed },
             Verdict::Decline { .. } | Verdict::Withdraw | Verdict::Withhold | Verdict::Recall => return false,
         };
-        let next_seq = consumer.held.next_seq();
-        let is_all = consumer.held.first() >= Some(range.first) && range.last >= next_seq - 1;
-        // The index knows held messages by their consumer.
-        if !is_all || self.index.is_some() {
+        let cost = consumer.held.count_in(range) * weight;
+        if cost <= work.budget.max(AT_ONCE_MESSAGES * weight) {
+            work.budget = work.budget.saturating_sub(cost);
             return false;
         }
-        let messages = std::mem::replace(&mut consumer.held, HeldMessages::restored(next_seq, [].into()));
-        let batch = Batch { consumer: consumer.key, kind, is_node_loss: work.is_node_loss, messages };
-        self.behind.get_or_insert_default().batches.push_back(batch);
+        let fate = Fate::GivenUp { consumer: consumer.key, kind, is_node_loss: work.is_node_loss };
+        let messages = consumer.held.take(range);
+        self.behind.get_or_insert_default().batches.push_back(Batch { fate, messages });
         true
     }
 
-    /// Adds such a message from a snapshot: to the last batch if that is like the given empty one.
-    pub(crate) fn restore_given_up(&mut self, mut batch: Batch, message: Taken) {
+    /// Adds a message of a batch from a snapshot.
+    pub(crate) fn restore_batched(&mut self, fate: Fate, message: Taken) {
         self.unacked += 1;
         self.unacked_bytes += u64::from(message.size);
         let batches = &mut self.behind.get_or_insert_default().batches;
-        let is_like = |last: &&mut Batch| {
-            last.consumer == batch.consumer && last.kind == batch.kind && last.is_node_loss == batch.is_node_loss
-        };
-        if let Some(last) = batches.back_mut().filter(is_like) {
-            last.messages.push(message);
-        } else {
-            batch.messages.push(message);
-            batches.push_back(batch);
+        if batches.back().is_none_or(|last| last.fate != fate) {
+            batches.push_back(Batch { fate, messages: Pile::default() });
         }
+        batches.back_mut().into_iter().for_each(|last| last.messages.push(message));
     }
 
-    /// Deals with such messages, at most `budget` of them.
+    /// Deals with the messages of batches, as far as the budget goes.
     pub(super) fn continue_batches(&mut self, budget: &mut u64, work: &mut Work<'_>) {
+        let (weight, was_node_loss) = (self.weight(), work.is_node_loss);
         while *budget > 0
-            && let Some(mut batch) = self.behind.as_mut().and_then(|behind| behind.batches.pop_front())
+            && let Some((fate, message)) = self.next_batched()
         {
-            let seqs = batch.messages.iter().take(usize::try_from(*budget).unwrap_or(usize::MAX));
-            let last = seqs.last().map_or(0, |(seq, _)| seq);
-            let was_node_loss = std::mem::replace(&mut work.is_node_loss, batch.is_node_loss);
-            batch.messages.release(SeqRange { first: 0, last }, |message| {
-                crate::steps::step();
-                *budget -= 1;
-                self.dispose(message, batch.consumer, batch.kind.into(), work);
-            });
-            work.is_node_loss = was_node_loss;
-            if batch.messages.count() > 0 {
-                self.behind.get_or_insert_default().batches.push_front(batch);
+            crate::steps::step();
+            *budget = budget.saturating_sub(weight);
+            if let Fate::GivenUp { consumer, kind, is_node_loss } = fate {
+                work.is_node_loss = is_node_loss;
+                self.dispose(&message, consumer, kind.into(), work);
+            } else {
+                self.unacked -= 1;
+                self.unacked_bytes -= u64::from(message.size);
+                self.end_early_take(message.position);
+                self.forget_labels(message.position);
+                work.releaser.remove(Reference::of_message(&message));
             }
         }
+        work.is_node_loss = was_node_loss;
+    }
+
+    fn next_batched(&mut self) -> Option<(Fate, Taken)> {
+        let batches = &mut self.behind.as_mut()?.batches;
+        let batch = batches.front_mut()?;
+        let next = (batch.fate, batch.messages.pop()?);
+        if batch.messages.count() == 0 {
+            batches.pop_front();
+        }
+        Some(next)
+    }
+
+    fn weight(&self) -> u64 {
+        if self.index.is_some() { INDEXED_WEIGHT } else { 1 }
     }
 
     /// Does all that deliveries wait for, before a new message is dropped or rejected.
@@ -143,10 +203,5 @@ impl Queue {
             self.drop_departed_keys(work);
             self.note_progress(work);
         }
-    }
-
-    /// Returns whether a purge or a deletion leaves the messages to [`Remains`](crate::remains::Remains).
-    pub(crate) fn leaves_remains(&self, is_bounded: bool) -> bool {
-        is_bounded && self.ready() + self.delayed.as_ref().map_or(0, |delayed| delayed.count()) > STEP_MESSAGES
     }
 }

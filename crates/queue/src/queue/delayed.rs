@@ -27,7 +27,7 @@ pub(crate) struct Delayed {
 
 /// The position of a delayed message that was never ready: it will go to the tail. Its `expires_at` has its time to
 /// live in milliseconds, which starts only then.
-const TAIL: u64 = u64::MAX;
+pub(crate) const TAIL: u64 = u64::MAX;
 
 impl Delayed {
     /// Allocated memory, with that of the value itself. Unit: bytes.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use capabilities::Capability;
 use types::{ConsumerKey, Timestamp};
 
 use super::{Queue, Work};
-use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector, index::DeliveryIndex};
+use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector, index::DeliveryIndex, number};
 
 /// The most labels that are dropped one by one. If more messages die at once, the others are labelled anew, which goes in steps.
 const FORGOTTEN_MAX: u64 = 16_384;
@@ -111,7 +112,10 @@ impl Queue {
         if let Some(index) = &mut self.index
             && let Some(buried) = &mut work.buried
         {
-            if !buried.is_empty() && index.stale_labels() > FORGOTTEN_MAX {
+            // That copies the labels of the messages that are not ready. From data format 5 on, few messages die at once.
+            let is_cheap =
+                number::count(index.not_ready.len()) <= FORGOTTEN_MAX || !work.format.has(Capability::BoundedCommands);
+            if !buried.is_empty() && index.stale_labels() > FORGOTTEN_MAX && is_cheap {
                 self.lanes.absorb(index.unlabel_ready(&self.consumers));
             }
             buried.drain(..).for_each(|position| index.forget(position));

@@ -36,11 +36,6 @@ pub(crate) struct Lock {
 }
 
 impl Prepared {
-    /// Returns the locked messages that a consumer has lost.
-    pub(super) fn orphans_of(&self, consumer: ConsumerKey) -> impl Iterator<Item = &Taken> {
-        self.locks.range((consumer, 0)..=(consumer, u64::MAX)).flat_map(|(_, lock)| &lock.orphans)
-    }
-
     fn overlapping(&mut self, consumer: ConsumerKey, range: SeqRange) -> impl Iterator<Item = (&LockKey, &mut Lock)> {
         let up_to_last = self.locks.range_mut((consumer, 0)..=(consumer, range.last));
         up_to_last.rev().take_while(move |(_, lock)| lock.last >= range.first)
@@ -149,13 +144,13 @@ impl Queue {
         prepared.halting_locks += halting_locks;
     }
 
-    /// Returns the messages that consumers and locks hold.
-    pub(crate) fn unacked_messages(&self) -> impl Iterator<Item = &Taken> {
-        let held = self.consumers.iter().flat_map(|consumer| consumer.held.iter()).map(|(_, message)| message);
+    /// Returns the messages that consumers, batches and locks hold.
+    pub(crate) fn unacked_messages(&self) -> impl Iterator<Item = Taken> {
+        let held = self.consumers.iter().flat_map(|consumer| consumer.held.iter()).map(|(_, message)| *message);
         let locks = self.prepared.iter().flat_map(|prepared| prepared.locks.values());
         let batches = self.behind.iter().flat_map(|behind| &behind.batches);
-        let given_up = batches.flat_map(|batch| batch.messages.iter()).map(|(_, message)| message);
-        held.chain(given_up).chain(locks.flat_map(|lock| &lock.orphans))
+        let given_up = batches.flat_map(|batch| batch.messages.messages());
+        held.chain(given_up).chain(locks.flat_map(|lock| lock.orphans.iter().copied()))
     }
 
     fn holds_all(&self, consumer: ConsumerKey, range: SeqRange) -> bool {

@@ -26,7 +26,7 @@ impl Group {
     }
 
     /// Publishes messages and does the leader's jobs. `key` gives the group, and the value in each column, for a position.
-    fn publish_labelled(&mut self, count: u64, key: impl Fn(u64) -> u64) {
+    pub(super) fn publish_labelled(&mut self, count: u64, key: impl Fn(u64) -> u64) {
         self.publish(count, |_| EnqueueOptions::default());
         while let Some(job) = self.machine.label_job(QUEUE) {
             let label = |&(position, _): &(u64, MessageRef)| Label {

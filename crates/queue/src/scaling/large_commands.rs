@@ -3,7 +3,7 @@
 use capabilities::Capability;
 
 use super::*;
-use crate::{Changes, Deduplication, DeduplicationKey, TransactionStep, remains::STEP_MESSAGES};
+use crate::{Changes, Deduplication, DeduplicationKey, Grouping, TransactionStep, remains::STEP_MESSAGES};
 
 const LONG: u64 = STEP_MESSAGES + 20_000;
 
@@ -185,4 +185,130 @@ fn the_key_of_a_message_that_has_expired_drops_no_new_one() {
     group.publish(1, keyed);
     finish(&mut group);
     assert_eq!((group.stats().ready, group.stats().duplicates), (1, 0));
+}
+
+/// Returns the most allocated bytes and steps of the next entry, while a checkpoint shares the state.
+fn cost_beside_checkpoint(group: &mut Group, serial: u64, command: Command) -> u64 {
+    let _checkpoint = group.machine.clone();
+    let (steps, cost) = Cost::of(|| steps::count(|| drop(group.run(serial, command))));
+    steps + cost.allocated_bytes / 1000
+}
+
+fn grouped(count: u64, groups: u64) -> Group {
+    let grouping = Some(Box::new(Grouping { is_ordered: true, ..Grouping::default() }));
+    let mut group = in_steps(QueueConfig { grouping, ..QueueConfig::default() });
+    group.publish_labelled(count, |position| position % groups);
+    group
+}
+
+#[test]
+fn a_part_of_very_many_held_messages_is_given_up_in_steps() {
+    let [small, large] = [LONG, 10 * LONG].map(|count| {
+        let mut group = filled(count, EnqueueOptions::default());
+        group.attach(1, |_| prefetch(u32::MAX));
+        group.run(1, Command::Detach { queue: QUEUE, number: 1 });
+        let ranges = vec![SeqRange { first: 2, last: count - 1 }];
+        let cost =
+            cost_beside_checkpoint(&mut group, 1, Command::Return { queue: QUEUE, number: 1, ranges, failed: false });
+        assert_eq!((group.stats().ready, group.stats().unacked, group.stats().returned), (count - 2, 2, 0));
+        if count == LONG {
+            finish(&mut group);
+            assert_eq!(group.stats().returned, count - 2);
+        }
+        cost
+    });
+    assert!(large < 2 * small, "{small}, and {large} for ten times as many");
+}
+
+#[test]
+fn held_messages_of_groups_return_in_steps_and_pass_to_the_next_consumer() {
+    let mut group = grouped(20_000, 3000);
+    group.attach(1, |_| prefetch(u32::MAX));
+    group.run(1, Command::CloseSession);
+    assert_eq!((group.stats().returned, group.stats().ready), (0, 20_000));
+    group.machine.check().unwrap();
+    assert!(group.run(2, Command::Attach { queue: QUEUE, number: 1, options: prefetch(1) }).deliveries.is_empty());
+    assert_eq!(finish(&mut group), 1);
+    assert_eq!(group.stats().returned, 20_000);
+}
+
+#[test]
+fn a_purge_beside_many_held_messages_of_groups_is_seen_at_once_and_spares_them() {
+    let mut group = grouped(60_000, 7);
+    group.attach(1, |_| prefetch(20_000));
+    group.publish(10, own_delay);
+    assert_eq!(reply(&group.run(0, Command::Purge { queue: QUEUE })), &Reply::Purged { messages: 40_010 });
+    assert_eq!((group.stats().ready, group.stats().delayed, group.stats().unacked), (0, 0, 20_000));
+    assert_eq!(group.machine.live_messages(), 60_010);
+    group.machine.check().unwrap();
+    group.publish_labelled(1, |_| 1);
+    finish(&mut group);
+    assert_eq!((group.stats().ready, group.machine.live_messages()), (1, 20_001));
+    group.run(1, Command::Settle { queue: QUEUE, number: 1, ranges: everything() });
+    assert_eq!(finish(&mut group), 1);
+}
+
+#[test]
+fn a_checkpoint_makes_no_command_copy_the_groups() {
+    let [small, large] = [2000, 20_000].map(|count| {
+        let mut group = grouped(count, count);
+        cost_beside_checkpoint(&mut group, 1, Command::Attach { queue: QUEUE, number: 1, options: prefetch(1) })
+    });
+    assert!(large < 4 * small, "{small}, and {large} for ten times as many");
+}
+
+#[test]
+fn dead_letters_and_held_messages_are_released_in_steps() {
+    let delete = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false };
+    let mut held = filled(LONG, EnqueueOptions::default());
+    let mut dead = Group { machine: held.machine.clone(), now: held.now };
+    held.attach(1, |_| prefetch(u32::MAX));
+    let dead_letter = Some(DeadLetterStrategy::AtMostOnce);
+    let config = QueueConfig { max_length: Some(0), dead_letter, ..QueueConfig::default() };
+    dead.run(0, Command::ConfigureQueue { queue: QUEUE, config });
+    finish(&mut dead);
+    for (mut group, command) in [(held, delete), (dead, Command::Purge { queue: QUEUE })] {
+        group.run(0, command);
+        assert_eq!(group.machine.stats(QUEUE).map_or(0, |stats| stats.dead_letters.waiting), 0);
+        assert!(group.machine.live_messages() >= LONG - STEP_MESSAGES);
+        finish(&mut group);
+        assert_eq!(group.machine.live_entries(), 0);
+    }
+}
+
+#[test]
+fn a_stream_that_is_trimmed_or_deleted_releases_in_steps() {
+    let retention = Retention { age_ms: None, bytes: None, segment_bytes: 1 << 16 };
+    let limited = Retention { bytes: Some(1 << 20), ..retention };
+    let delete = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false };
+    for command in [Command::Stream(stream::Command::Configure { stream: QUEUE, retention: limited }), delete] {
+        let mut group = in_steps(QueueConfig::of_stream(retention));
+        group.publish(LONG, own_ttl);
+        group.run(0, command);
+        let left = group.machine.stats(QUEUE).map_or(0, |stats| stats.ready);
+        assert!(left < 1000 && group.machine.live_messages() == LONG, "{left} messages are left");
+        finish(&mut group);
+        assert_eq!(group.machine.live_messages(), left);
+    }
+}
+
+#[test]
+fn a_session_ends_in_steps_and_no_command_finds_it_in_a_queue() {
+    let [small, large] = [4000, 40_000].map(|count| {
+        let mut group = in_steps(QueueConfig::default());
+        let queues = || (2..2 + count).map(QueueId);
+        let create = |queue| Command::CreateQueue { queue, config: QueueConfig::default() };
+        group.apply(0, queues().map(create).collect(), 0);
+        group.apply(1, queues().map(|queue| Command::Attach { queue, number: 1, options: prefetch(1) }).collect(), 0);
+        group.run(1, Command::CloseSession);
+        let consumers = |group: &Group| queues().map(|queue| group.machine.consumers(queue).count()).sum::<usize>();
+        let ended = queues().count() - consumers(&group);
+        group.machine.check().unwrap();
+        let last = Command::DeleteQueue { queue: QueueId(1 + count), if_unused: true, if_empty: false };
+        assert_eq!(reply(&group.run(0, last)), &Reply::Deleted { messages: 0 });
+        finish(&mut group);
+        assert_eq!(consumers(&group), 0);
+        ended
+    });
+    assert!(small == large && small < 4000, "one entry ended it in {small} and {large} queues");
 }

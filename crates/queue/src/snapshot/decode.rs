@@ -226,7 +226,8 @@ impl Reader {
                     super::index::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
                 super::TAG_REMAINS => super::steps::read_remains(&mut values, &mut self.machine)?,
-                super::TAG_BEHIND | super::TAG_GIVEN_UP => {
+                super::TAG_CLOSING => super::steps::read_closing(&mut values, &mut self.machine)?,
+                super::TAG_BEHIND | super::TAG_GIVEN_UP | super::TAG_PURGED => {
                     let partial = self.queue.as_mut().ok_or("unfinished work without a queue")?;
                     super::steps::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
@@ -502,7 +503,9 @@ impl Reader {
         let queue = self.queue.as_mut().ok_or("a consumer without a queue")?;
         let mut consumer = partial.consumer;
         consumer.held = HeldMessages::restored(partial.next_seq, partial.held);
-        self.machine.sessions.insert(consumer.key.session, queue.id);
+        if !self.machine.closing.contains_key(&(queue.id, consumer.key.session)) {
+            self.machine.sessions.insert(consumer.key.session, queue.id);
+        }
         queue.consumers.push((partial.ring_place, consumer));
         Ok(())
     }

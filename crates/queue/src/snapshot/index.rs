@@ -34,11 +34,11 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.values(&subscriber.column.map_or([0, 0], |column| [1, column.into()]));
         out.list(subscriber.match_keys.iter().copied(), Segments::word);
     }
-    for (id, backlog) in &index.group_backlogs {
+    for (id, backlog) in index.group_backlogs.iter() {
         out.item(
             TAG_GROUP_BACKLOG,
             &[
-                *id,
+                id,
                 backlog.turn,
                 backlog.match_key.is_some().into(),
                 backlog.match_key.unwrap_or(0),
@@ -51,8 +51,8 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.item(TAG_LABELS, &[position, priority_and_flag, group]);
         out.list(Vec::from_iter(index.match_keys_of(position)), Segments::word);
     }
-    for (position, state) in &index.not_ready {
-        out.item(TAG_NOT_READY, &[*position, state.version, state.is_owned.into()]);
+    for (position, state) in index.not_ready.iter() {
+        out.item(TAG_NOT_READY, &[position, state.version, state.is_owned.into()]);
     }
     for message in index.ready.descending().flat_map(|lane| lane.loose.iter()) {
         out.item(TAG_LABELLED, &[]);
@@ -114,7 +114,7 @@ fn read_group_backlog(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Par
     let turn = values.value()?;
     let match_key = values.option()?;
     let is_draining = values.flag()?;
-    Ok(index.group_backlogs.insert(id, GroupBacklog::new(turn, match_key, is_draining)).is_none())
+    Ok(index.group_backlogs.insert(id, GroupBacklog::new(turn, match_key, is_draining)))
 }
 
 fn read_labels(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<bool> {
@@ -134,5 +134,5 @@ fn read_not_ready(values: &mut Values<'_>, index: &mut DeliveryIndex) -> Parsed<
     let position = values.value()?;
     let version = values.value()?;
     let is_owned = values.flag()?;
-    Ok(index.not_ready.insert(position, NotReady { version, is_owned }).is_none())
+    Ok(index.not_ready.insert(position, NotReady { version, is_owned }))
 }

@@ -16,7 +16,10 @@ impl Machine {
 
     /// Returns the limits that are in force for a stream; `None` when there is no such stream.
     pub fn stream_retention(&self, id: QueueId) -> Option<Retention> {
-        self.streams.get(id).map(Stream::retention).or_else(|| self.queues.get(&id)?.config.retention())
+        if self.has(Capability::StreamMachine) {
+            return self.streams.get(id).map(Stream::retention);
+        }
+        self.queues.get(&id)?.config.retention()
     }
 
     /// Returns the extent of a stream; `None` when there is no such stream.
