@@ -20,9 +20,28 @@ const ROOT: u32 = 0;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Topic {
-    nodes: Vec<Node>,
+    nodes: Nodes,
     /// Unused places in `nodes`.
     free: Vec<u32>,
+}
+
+/// The nodes by number, in pages: doubling one vector of millions would hold up the thread that applies a binding.
+#[derive(Clone, Debug)]
+struct Nodes(Vec<Vec<Node>>);
+
+const PAGE_NODES: usize = 4096;
+
+impl Nodes {
+    fn len(&self) -> usize {
+        (self.0.len() - 1) * PAGE_NODES + self.0.last().map_or(0, Vec::len)
+    }
+
+    fn push(&mut self, node: Node) {
+        match self.0.last_mut().filter(|page| page.len() < PAGE_NODES) {
+            Some(page) => page.push(node),
+            None => self.0.push(vec![node]),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -36,7 +55,7 @@ struct Node {
 
 impl Default for Topic {
     fn default() -> Self {
-        Topic { nodes: vec![Node::default()], free: Vec::new() }
+        Topic { nodes: Nodes(vec![vec![Node::default()]]), free: Vec::new() }
     }
 }
 
@@ -79,7 +98,7 @@ impl Topic {
     /// The destinations of all bindings, one for each binding.
     pub(crate) fn targets(&self) -> impl Iterator<Item = Target> {
         // Unused nodes have none.
-        self.nodes.iter().flat_map(|node| node.targets.iter())
+        self.nodes.0.iter().flatten().flat_map(|node| node.targets.iter())
     }
 
     /// Collects the paths to all nodes below the end of `path` that have this destination. Recurses as deep as the
@@ -149,11 +168,11 @@ impl Topic {
     }
 
     fn at(&self, id: u32) -> &Node {
-        &self.nodes[index(id)]
+        &self.nodes.0[index(id) / PAGE_NODES][index(id) % PAGE_NODES]
     }
 
     fn at_mut(&mut self, id: u32) -> &mut Node {
-        &mut self.nodes[index(id)]
+        &mut self.nodes.0[index(id) / PAGE_NODES][index(id) % PAGE_NODES]
     }
 }
 
