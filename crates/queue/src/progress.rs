@@ -1,6 +1,6 @@
 //! The facts that explain to an operator why a queue's messages wait.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use types::{ConsumerKey, MessageRef, QueueId, Timestamp};
 
@@ -47,6 +47,10 @@ pub struct Progress {
     pub unacked: Vec<Unacked>,
     /// Some ordered groups that have an owner and waiting messages.
     pub owned_groups: Vec<OwnedGroup>,
+    /// The messages that wait for the owners of their ordered groups, up to a bound.
+    pub behind_owners: u64,
+    /// The ready messages of ordered groups that have a delayed message and no owner, up to a bound.
+    pub behind_delayed: u64,
 }
 
 /// A message that a consumer holds.
@@ -88,8 +92,10 @@ impl Machine {
         let state = self.queues.get(&queue)?;
         let delayed = state.delayed.as_deref();
         let prepared = || self.parts_of(queue).map(|(_, part)| part.prepared_at);
-        let mut holders: Vec<&Consumer> = state.consumers.iter().filter(|consumer| consumer.held.count() > 0).collect();
-        holders.sort_by_cached_key(|consumer| consumer.held.iter().next().map(|(_, message)| message.position));
+        let held = oldest_first(state);
+        let mut owned_groups = owned_groups(state, &held);
+        let behind_owners = owned_groups.iter().map(|group| group.waiting).sum();
+        owned_groups.truncate(GROUPS_MAX);
         let mut progress = Progress {
             stats: state.stats(),
             is_paused: state.config.is_paused,
@@ -100,8 +106,10 @@ impl Machine {
             withheld: delayed.map_or(0, |delayed| number::count(delayed.withheld().take(EXAMINED_MAX).count())),
             transactions: number::count(prepared().count()),
             prepared_at: prepared().min(),
-            unacked: oldest_unacked(state, &holders),
-            owned_groups: owned_groups(state, &holders),
+            unacked: held.iter().take(MESSAGES_MAX).map(|held| unacked(state, *held)).collect(),
+            owned_groups,
+            behind_owners,
+            behind_delayed: behind_delayed(state),
             ..Progress::default()
         };
         for consumer in state.consumers.iter().filter(|consumer| consumer.attached && !consumer.halted) {
@@ -119,32 +127,58 @@ impl Machine {
     }
 }
 
-fn held_by(consumer: &Consumer) -> impl Iterator<Item = Held<'_>> {
-    consumer.held.iter().map(move |(seq, message)| (consumer, seq, message))
-}
-
-/// Only the earliest deliveries of the first holders are compared.
-fn oldest_unacked(state: &Queue, holders: &[&Consumer]) -> Vec<Unacked> {
-    let first_holders = holders.iter().take(MESSAGES_MAX);
-    let mut held: Vec<Held<'_>> = first_holders.flat_map(|consumer| held_by(consumer).take(MESSAGES_MAX)).collect();
+/// Returns the held messages. Of too many, it examines each consumer's earliest deliveries, and its latest, among which an old
+/// message is that fails again and again.
+fn oldest_first(state: &Queue) -> Vec<Held<'_>> {
+    let mut holders: Vec<&Consumer> = state.consumers.iter().filter(|consumer| consumer.held.count() > 0).collect();
+    // Those that hold few leave the rest of their share to the others.
+    holders.sort_by_key(|consumer| consumer.held.count());
+    let mut held: Vec<Held<'_>> = Vec::new();
+    for (done, &consumer) in holders.iter().enumerate() {
+        let share = (EXAMINED_MAX.saturating_sub(held.len()) / (holders.len() - done)).max(1);
+        let from = |first| consumer.held.from(first).map(move |(seq, message)| (consumer, seq, message));
+        let latest = consumer.held.next_seq().saturating_sub(number::count(share));
+        held.extend(from(0).take_while(|(_, seq, _)| *seq < latest).take(share));
+        held.extend(from(latest));
+    }
     held.sort_unstable_by_key(|(.., message)| message.position);
-    held.into_iter().take(MESSAGES_MAX).map(|held| unacked(state, held)).collect()
+    held
 }
 
-fn owned_groups(state: &Queue, holders: &[&Consumer]) -> Vec<OwnedGroup> {
+/// Returns the groups of these messages that have waiting ones. After the bound, it counts one for each group.
+fn owned_groups(state: &Queue, held: &[Held<'_>]) -> Vec<OwnedGroup> {
     let Some(index) = &state.index else { return Vec::new() };
     let mut seen = BTreeSet::new();
-    let examined = holders.iter().flat_map(|consumer| held_by(consumer)).take(EXAMINED_MAX);
-    let groups = examined.filter_map(|held @ (.., message)| {
+    let mut budget = EXAMINED_MAX;
+    let groups = held.iter().filter_map(|&held @ (.., message)| {
         let group = index.owned_group_of(message.position).filter(|group| seen.insert(*group))?;
-        let waiting = index.waiting_in(group, EXAMINED_MAX + 1);
+        let most = budget.max(1);
+        let waiting = index.waiting_in(group, most + 1);
+        budget = budget.saturating_sub(waiting);
         (waiting > 0).then(|| OwnedGroup {
             first: unacked(state, held),
-            waiting: number::count(waiting.min(EXAMINED_MAX)),
-            has_more: waiting > EXAMINED_MAX,
+            waiting: number::count(waiting.min(most)),
+            has_more: waiting > most,
         })
     });
-    groups.take(GROUPS_MAX).collect()
+    groups.collect()
+}
+
+fn behind_delayed(state: &Queue) -> u64 {
+    let Some((index, delayed)) = state.index.as_ref().zip(state.delayed.as_deref()) else { return 0 };
+    // Only the backlog of an ordered group without an owner has no match key.
+    let is_blocked = |group: &u64| index.group_backlogs.get(*group).is_some_and(|backlog| backlog.match_key.is_none());
+    let labelled = delayed.iter().take(EXAMINED_MAX).filter_map(|(_, message, _)| index.labelled(message.position));
+    let mut delayed_by_group = BTreeMap::<u64, usize>::new();
+    for group in labelled.map(|message| message.group).filter(is_blocked) {
+        *delayed_by_group.entry(group).or_default() += 1;
+    }
+    let mut ready = 0;
+    for (group, delayed) in delayed_by_group {
+        // A delayed message keeps its place in the backlog.
+        ready += index.waiting_in(group, delayed + EXAMINED_MAX - ready).saturating_sub(delayed);
+    }
+    number::count(ready)
 }
 
 fn unacked(state: &Queue, (consumer, seq, message): Held<'_>) -> Unacked {

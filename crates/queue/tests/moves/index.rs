@@ -4,6 +4,8 @@
 mod histories;
 #[path = "index/model.rs"]
 mod model;
+#[path = "index/progress.rs"]
+mod progress;
 #[path = "index/rig.rs"]
 mod rig;
 
