@@ -3,13 +3,14 @@
 use crate::{
     dialect::Dialect,
     jms::Header,
-    lexer::{Token, tokenize},
+    lexer::{Keyword, Token, tokenize},
     name::Name,
     number::Operator,
 };
 
 /// The properties of AMQP 0-9-1 that a selector knows by another name.
-const RENAMED: [(&str, &str); 6] = [
+const RENAMED: [(&str, &str); 7] = [
+    ("type", "\"x-basic-type\""),
     ("correlation_id", "JMSCorrelationID"),
     ("message_id", "JMSMessageID"),
     ("priority", "JMSPriority"),
@@ -37,10 +38,9 @@ pub fn selector_doubts(selector: &str) -> Vec<String> {
                 doubts.push(format!("{name} is a subtraction: write a header with hyphens as \"{name}\""));
                 next += name.len();
             }
-            [(_, Token::Name(Name::Jms(Header::MessageId))), (_, Token::Comparison(_)), (_, Token::String(id)), ..]
-                if !id.starts_with("ID:") =>
-            {
-                doubts.push(format!("JMSMessageID always begins with ID: write 'ID:AMQP_NO_PREFIX:{id}'"));
+            [(_, Token::Name(Name::Jms(Header::MessageId))), test @ ..] => doubts.extend(of_message_id(test)),
+            [(_, Token::Name(Name::Jms(Header::Type))), ..] => {
+                doubts.push("JMSType is the subject of AMQP 1.0: the property type is \"x-basic-type\"".to_owned());
             }
             [(_, Token::Comparison(_)), (_, Token::Name(Name::Key(key))), ..] => {
                 let key = String::from_utf8_lossy(key);
@@ -52,6 +52,27 @@ pub fn selector_doubts(selector: &str) -> Vec<String> {
         rest = &after[after.partition_point(|(at, _)| *at < next)..];
     }
     doubts
+}
+
+/// Examines the comparison, the list or the pattern that follows `JMSMessageID`.
+fn of_message_id(test: &[(usize, Token)]) -> Option<String> {
+    let mut is_pattern = false;
+    for (_, token) in test {
+        match token {
+            Token::Keyword(Keyword::Like) => is_pattern = true,
+            Token::String(id) if is_pattern && id.starts_with(['%', '_']) => break,
+            Token::String(id) if !id.starts_with("ID:") => {
+                return Some(format!("JMSMessageID always begins with ID: write 'ID:AMQP_NO_PREFIX:{id}'"));
+            }
+            Token::String(_)
+            | Token::Comparison(_)
+            | Token::Open
+            | Token::Comma
+            | Token::Keyword(Keyword::Not | Keyword::In) => {}
+            Token::Literal(_) | Token::Name(_) | Token::Keyword(_) | Token::Operator(_) | Token::Close => break,
+        }
+    }
+    None
 }
 
 fn of_property(key: &str) -> Option<String> {
@@ -76,6 +97,10 @@ mod tests {
             ("correlation_id = 'a'", "JMSCorrelationID"),
             ("routing_key = 'a'", "cannot see"),
             ("JMSMessageID = 'm-3'", "'ID:AMQP_NO_PREFIX:m-3'"),
+            ("JMSMessageID IN ('ID:1', 'm-3')", "'ID:AMQP_NO_PREFIX:m-3'"),
+            ("JMSMessageID LIKE 'm-%'", "'ID:AMQP_NO_PREFIX:m-%'"),
+            ("type = 'order'", "x-basic-type"),
+            ("JMSType = 'order'", "x-basic-type"),
         ] {
             let doubts = selector_doubts(selector);
             assert!(matches!(&doubts[..], [doubt] if doubt.contains(correction)), "{selector}: {doubts:?}");
@@ -84,7 +109,15 @@ mod tests {
 
     #[test]
     fn a_sound_selector_raises_no_doubt() {
-        for selector in ["", "tenant = 'a-b'", "\"x-a\" = 1", "a - b > 1", "JMSMessageID = 'ID:1'", "'open"] {
+        for selector in [
+            "",
+            "tenant = 'a-b'",
+            "\"x-a\" = 1",
+            "a - b > 1",
+            "JMSMessageID = 'ID:1' OR a = 'b'",
+            "JMSMessageID LIKE '%3'",
+            "'open",
+        ] {
             assert_eq!(selector_doubts(selector), [""; 0], "{selector}");
         }
     }
