@@ -152,13 +152,29 @@ fn changeable<S: Subscriber>(configured: &str) -> anyhow::Result<impl Filter<S> 
     Ok(current.and(of_audit(false)).or(parse(configured)?.and(of_audit(true))))
 }
 
-/// Completes a mere level with the configured levels of modules, and keeps libraries from flooding the log.
+/// Adds the configured levels that a filter does not replace, so that naming one module silences no other. Keeps libraries
+/// from flooding the log.
 fn completed(wanted: &str, configured: &str) -> String {
-    let Some(level) = level(wanted.trim()).filter(|_| wanted != configured) else { return wanted.to_owned() };
-    let is_verbose = level.parse().is_ok_and(|level: LevelFilter| level > LevelFilter::INFO);
-    let modules = configured.split([',', ';']).filter(|part| part.contains('=') && !configured.contains(['[', '{']));
-    let parts = [level].into_iter().chain(is_verbose.then_some(QUIET_LIBRARIES)).chain(modules);
-    parts.collect::<Vec<_>>().join(",")
+    /// A mere level is that of all modules.
+    fn target(part: &str) -> &str {
+        if level(part).is_some() { "" } else { part.rsplit_once('=').map_or(part, |(target, _)| target.trim()) }
+    }
+    if wanted == configured {
+        return wanted.to_owned();
+    }
+    let mut all: Vec<&str> = parts(wanted).collect();
+    let is_verbose = all.iter().any(|part| part.parse().is_ok_and(|level: LevelFilter| level > LevelFilter::INFO));
+    for part in parts(configured).chain(parts(QUIET_LIBRARIES).filter(|_| is_verbose)) {
+        if !all.iter().any(|known| target(known) == target(part)) {
+            all.push(part);
+        }
+    }
+    all.join(",")
+}
+
+/// Splits a filter, and gives a mere level the library's word.
+fn parts(filter: &str) -> impl Iterator<Item = &str> {
+    filter.split([',', ';']).map(str::trim).filter(|part| !part.is_empty()).map(|part| level(part).unwrap_or(part))
 }
 
 /// Writes the entries of the audit log to its file, whatever the filter of the node's log is.
@@ -186,8 +202,7 @@ fn understood(filter: &str) -> anyhow::Result<String> {
     if filter.contains(['[', '{']) {
         return Ok(filter.to_owned());
     }
-    let parts = filter.split([',', ';']).map(str::trim).filter(|part| !part.is_empty());
-    let parts: Vec<_> = parts.map(directive).collect::<anyhow::Result<_>>()?;
+    let parts: Vec<_> = parts(filter).map(directive).collect::<anyhow::Result<_>>()?;
     Ok(parts.into_iter().flat_map(with_moved_modules).collect::<Vec<_>>().join(","))
 }
 
@@ -280,6 +295,19 @@ mod tests {
         ] {
             let error = understood(written).unwrap_err().to_string();
             assert!(error.contains(said), "{written}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_change_keeps_the_configured_levels_that_it_does_not_name() {
+        for (wanted, expected) in [
+            ("replication=debug", "replication=debug,info,openraft=error"),
+            ("warning", "warn,openraft=error"),
+            ("error;openraft=info", "error,openraft=info"),
+            ("debug,h2=trace", "debug,h2=trace,openraft=error,hyper=info,tonic=info,tower=info"),
+            ("broker[session{a=1,b=2}]=trace", "broker[session{a=1,b=2}]=trace,info,openraft=error"),
+        ] {
+            assert_eq!(completed(wanted, "info,openraft=error"), expected);
         }
     }
 
