@@ -4,6 +4,7 @@
 //! and a node may run another version. A count that the node does not know is `None`, and is left out of the JSON.
 
 mod counts;
+pub mod definitions;
 mod messages;
 mod mqtt;
 mod node;
@@ -15,7 +16,7 @@ mod routing;
 mod upgrade;
 
 pub use counts::{Counters, MessageCounts};
-pub use messages::{MessageReport, MessageResult};
+pub use messages::{MessageReport, MessageResult, Published, SearchPage};
 pub use mqtt::{MqttSession, MqttSubscription, MqttWill};
 pub use node::{Listener, Node, NodeReport};
 pub use overview::{ObjectTotals, Overview};

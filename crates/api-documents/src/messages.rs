@@ -1,6 +1,25 @@
-//! The result of deleting, moving or returning messages.
+//! The results of publishing, searching, deleting, moving and returning messages.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The result of a publish.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Published {
+    /// Whether a queue has taken the message.
+    pub routed: bool,
+}
+
+/// The part of a search that one request has done.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SearchPage {
+    /// The messages that match.
+    pub messages: Vec<Value>,
+    /// The number of messages that were examined.
+    pub examined: u64,
+    /// The cursor for the next request; `None` at the end of the queue.
+    pub next: Option<String>,
+}
 
 /// The progress of one request, or the sum of several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,8 +45,17 @@ pub struct MessageResult {
     pub queue: Option<String>,
     /// The reason why they were skipped, if they were.
     pub skipped: Option<String>,
+    /// Set if only their `x-death` header names the destination. Any publisher can write that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unverified: bool,
     /// Their number.
     pub messages: u64,
+}
+
+impl MessageResult {
+    fn key(&self) -> (Option<&str>, Option<&str>, bool) {
+        (self.queue.as_deref(), self.skipped.as_deref(), self.unverified)
+    }
 }
 
 impl MessageReport {
@@ -36,10 +64,7 @@ impl MessageReport {
         if result.skipped.is_none() {
             self.done += result.messages;
         }
-        match self
-            .results
-            .binary_search_by_key(&(&result.queue, &result.skipped), |known| (&known.queue, &known.skipped))
-        {
+        match self.results.binary_search_by_key(&result.key(), MessageResult::key) {
             Ok(at) => self.results[at].messages += result.messages,
             Err(at) if result.messages > 0 => self.results.insert(at, result),
             Err(_) => {}

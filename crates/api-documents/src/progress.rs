@@ -2,11 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::MessageCounts;
+
 /// Why a queue's messages wait, and who holds those that were delivered.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QueueProgress {
-    /// Empty if nothing holds messages back.
+    /// The messages at the moment of the examination; `None` for a stream or an unavailable queue, which are not examined.
+    pub counts: Option<MessageCounts>,
+    /// The reasons that were found. Several can hold at once.
     pub reasons: Vec<WaitReason>,
     /// The oldest unacknowledged messages, the oldest first.
     pub unacknowledged: Vec<HeldMessage>,

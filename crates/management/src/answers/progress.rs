@@ -1,6 +1,6 @@
 //! Explains from this node's replica why a queue's messages wait.
 
-use api_documents::{HeldGroup, HeldMessage, Holder, QueueProgress, WaitReason};
+use api_documents::{HeldGroup, HeldMessage, Holder, MessageCounts, QueueProgress, WaitReason};
 use broker_core::Broker;
 use queue::{Progress, Unacked};
 use replication::{clock, requests::ProgressRequest};
@@ -23,7 +23,12 @@ pub(crate) async fn answer(broker: &Broker, request: ProgressRequest) -> Option<
     let progress = groups.queue_progress(group, queue)?;
     let mut first = progress.unacked.iter().map(|unacked| unacked.message).chain(groups.head_message(group, queue));
     let is_repairing = first.any(|message| groups.is_unreadable(group, message));
-    let mut document = QueueProgress { reasons: reasons(&progress, is_repairing), ..QueueProgress::default() };
+    let counts = Some(MessageCounts {
+        messages_ready: Some(progress.stats.ready),
+        messages_unacknowledged: Some(progress.stats.unacked),
+        ..MessageCounts::default()
+    });
+    let mut document = QueueProgress { counts, reasons: reasons(&progress, is_repairing), ..QueueProgress::default() };
     for unacked in &progress.unacked {
         document.unacknowledged.push(held(broker, request, unacked).await);
     }
@@ -94,6 +99,13 @@ fn reasons(progress: &Progress, is_repairing: bool) -> Vec<WaitReason> {
     if progress.stats.ready > 0 {
         reasons.extend(reasons_of_consumers(progress));
     }
+    if progress.stats.unacked > 0 {
+        reasons.push(reason(
+            "unacknowledged",
+            format!("The queue waits for the acknowledgement of {}.", counted(progress.stats.unacked, "message")),
+            "If the oldest unacknowledged messages stay the same, check their holder. Closing its connection requeues them.",
+        ));
+    }
     if let Some(due) = progress.next_due {
         let messages = counted(progress.stats.delayed - progress.withheld, "message");
         let left = span(due.0.saturating_sub(clock::now().0) / 1000);
@@ -127,8 +139,11 @@ fn reasons_of_consumers(progress: &Progress) -> Vec<WaitReason> {
     if progress.full_consumers > 0 {
         reasons.push(reason(
             "prefetch_full",
-            format!("The prefetch of {} is full of unacknowledged messages.", counted(progress.full_consumers, "consumer")),
-            "If the oldest unacknowledged messages stay the same, check their holder. Otherwise add consumers or raise the prefetch.",
+            format!(
+                "The prefetch of {} is full of unacknowledged messages.",
+                counted(progress.full_consumers, "consumer")
+            ),
+            "If messages are being acknowledged, add consumers or raise the prefetch.",
         ));
     }
     if progress.consumers_without_credit > 0 {
@@ -138,31 +153,84 @@ fn reasons_of_consumers(progress: &Progress) -> Vec<WaitReason> {
             "Check that the client reads and acknowledges, and its link credit or its channel's shared prefetch.",
         ));
     }
-    if progress.idle_consumers == 0 || progress.is_halted {
-        return reasons;
+    if progress.idle_consumers > 0 && !progress.is_halted {
+        reasons.extend(reasons_of_idle_consumers(progress));
     }
+    reasons
+}
+
+/// Returns why consumers with room get nothing. Each reason is about other messages, so none hides another.
+fn reasons_of_idle_consumers(progress: &Progress) -> Vec<WaitReason> {
     let idle = counted(progress.idle_consumers, "idle consumer");
-    if !progress.owned_groups.is_empty() {
+    let mut reasons = Vec::new();
+    if progress.behind_owners > 0 {
         reasons.push(reason(
             "message_group_held",
             format!("Ready messages belong to a message group that one consumer holds, so {idle} cannot take them."),
             "Check the holder. The message group passes on when it acknowledges, or when its connection is closed.",
         ));
-    } else if progress.unlabelled > 0 {
-        let cause = format!(
-            "Message groups and selectors are being evaluated for {}.",
-            counted(progress.unlabelled, "message")
-        );
-        reasons.push(reason("indexing", cause, "Wait."));
-    } else if progress.idle_selectors == progress.idle_consumers {
+    }
+    if progress.behind_delayed > 0 {
+        reasons.push(reason(
+            "message_group_delayed",
+            format!("Ready messages wait for the retry of an earlier one of their message group, so {idle} cannot take them."),
+            "Wait, or find the delayed message with quorate ctl messages search, and move or delete it.",
+        ));
+    }
+    if progress.unlabelled > 0 {
+        let messages = counted(progress.unlabelled, "message");
+        reasons.push(reason(
+            "indexing",
+            format!("Message groups and selectors are being evaluated for {messages}."),
+            "Wait.",
+        ));
+        // Deliveries may wait for the evaluation, whatever the selectors are.
+        return reasons;
+    }
+    if progress.stats.ready <= progress.behind_owners + progress.behind_delayed {
+        return reasons;
+    }
+    if progress.idle_selectors == progress.idle_consumers {
         reasons.push(reason(
             "no_selector_matches",
             format!("No message that is next in line matches a selector of the {idle}."),
             "Compare the selectors with the messages, or start a consumer without a selector.",
         ));
-    } else if progress.has_declined {
-        let cause = format!("The {idle} declined the ready messages as undeliverable.");
+    }
+    if progress.has_declined {
+        let cause = format!("Ready messages were declined as undeliverable, so {idle} may not get them again.");
         reasons.push(reason("declined", cause, "Start another consumer, or move the messages."));
     }
     reasons
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the reasons for a queue with one idle consumer.
+    fn kinds(change: impl FnOnce(&mut Progress)) -> Vec<String> {
+        let mut progress = Progress::default();
+        (progress.stats.consumers, progress.idle_consumers) = (1, 1);
+        change(&mut progress);
+        reasons(&progress, false).into_iter().map(|reason| reason.kind).collect()
+    }
+
+    #[test]
+    fn unacknowledged_messages_are_a_reason_without_ready_ones() {
+        assert_eq!(kinds(|_| ()), [""; 0]);
+        assert_eq!(kinds(|progress| progress.stats.unacked = 3), ["unacknowledged"]);
+    }
+
+    #[test]
+    fn selectors_are_blamed_for_the_messages_that_no_message_group_holds_back() {
+        let with_ready = |ready| {
+            kinds(|progress| {
+                (progress.stats.ready, progress.idle_selectors) = (ready, 1);
+                (progress.behind_owners, progress.behind_delayed) = (1, 2);
+            })
+        };
+        assert_eq!(with_ready(3), ["message_group_held", "message_group_delayed"]);
+        assert_eq!(with_ready(4), ["message_group_held", "message_group_delayed", "no_selector_matches"]);
+    }
 }

@@ -198,6 +198,29 @@ async fn only_an_administrator_returns_dead_letters_that_were_published() {
 }
 
 #[tokio::test]
+async fn an_administrator_is_told_which_origins_a_publisher_may_have_forged() {
+    let (log, _guard) = Log::start();
+    let site = Site::start().await;
+    site.declare_origin("jobs", json!({})).await;
+    site.publish("dead", "forged", json!({"x-death": [{"queue": "jobs", "exchange": "", "routing-keys": ["k"]}]}))
+        .await;
+    site.publish("jobs", "real", json!({})).await;
+    site.reject_all("jobs").await;
+    let found = site.search("dead", "").await;
+    assert_eq!([&found[0]["origin_unverified"], &found[1]["origin_unverified"]], [&json!(true), &Value::Null]);
+
+    let expected = json!([
+        {"queue": "jobs", "skipped": null, "messages": 1},
+        {"queue": "jobs", "skipped": null, "messages": 1, "unverified": true},
+    ]);
+    for dry_run in [true, false] {
+        assert_eq!(site.ok(&route("return"), json!({"dry_run": dry_run})).await["results"], expected);
+    }
+    assert_eq!(site.payloads("jobs").await, ["forged", "real"]);
+    assert!(log.lines().iter().any(|entry| entry.contains("dry_run=false") && entry.contains("unverified")));
+}
+
+#[tokio::test]
 async fn a_return_needs_the_right_to_publish_and_is_audited() {
     let (log, _guard) = Log::start();
     let site = Site::start().await;

@@ -45,6 +45,15 @@ enum Action {
     Return,
 }
 
+/// The destination of some messages.
+#[derive(Clone, Copy, Debug)]
+enum To<'a> {
+    Nowhere,
+    Queue(&'a ShortStr),
+    /// The queue in a header that this cluster has not written. Their publisher may have no right to it.
+    ClaimedOrigin(&'a ShortStr),
+}
+
 /// One request in progress.
 struct Run<'a> {
     app: &'a App,
@@ -153,33 +162,40 @@ impl<'a> Run<'a> {
     async fn change(&mut self, messages: Vec<FoundMessage>, action: &Action) -> Result<(), ClientError> {
         let app = self.app;
         match action {
-            Action::Delete => self.count(None, &messages, app.broker.delete_found(&messages)).await,
-            Action::Move(name, to) => self.count(Some(name), &messages, app.broker.move_found(&messages, *to)).await,
+            Action::Delete => self.count(To::Nowhere, &messages, app.broker.delete_found(&messages)).await,
+            Action::Move(name, to) => {
+                self.count(To::Queue(name), &messages, app.broker.move_found(&messages, *to)).await
+            }
             Action::Return => {
                 let mut by_origin = BTreeMap::<ShortStr, Vec<FoundMessage>>::new();
                 for message in messages {
                     match self.scan.origin_of(app, &message) {
                         Some(origin) => by_origin.entry(origin.compact()).or_default().push(message),
-                        None => self.note(None, Some("not a dead letter"), 1),
+                        None => self.note(To::Nowhere, Some("not a dead letter"), 1),
                     }
                 }
                 for (origin, messages) in by_origin {
-                    self.return_to(origin, &messages).await?;
+                    // Runs keep the order, which sorting the messages into two lists would not.
+                    for run in messages.chunk_by(|one, next| one.origin().is_some() == next.origin().is_some()) {
+                        self.return_to(&origin, run).await?;
+                    }
                 }
                 Ok(())
             }
         }
     }
 
-    async fn return_to(&mut self, name: ShortStr, messages: &[FoundMessage]) -> Result<(), ClientError> {
-        let mut origin = match self.origins.get(&name) {
+    /// The origin of either all messages or none must be verified.
+    async fn return_to(&mut self, name: &ShortStr, messages: &[FoundMessage]) -> Result<(), ClientError> {
+        let to = if messages[0].origin().is_some() { To::Queue(name) } else { To::ClaimedOrigin(name) };
+        let mut origin = match self.origins.get(name) {
             Some(known) => *known,
-            None => self.check_origin(&name).await,
+            None => self.check_origin(name).await,
         };
         let app = self.app;
         match origin {
-            Err(reason) => self.note(Some(&name), Some(reason), number(messages)),
-            Ok(queue) => match self.count(Some(&name), messages, app.broker.return_found(messages, queue)).await {
+            Err(reason) => self.note(to, Some(reason), number(messages)),
+            Ok(queue) => match self.count(to, messages, app.broker.return_found(messages, queue)).await {
                 // A delayed message that is put back gets a later place, where the run would find it again.
                 Err(ClientError::Rejected) if messages.iter().all(|message| message.cursor.due().is_none()) => {
                     origin = Err("queue full");
@@ -187,7 +203,7 @@ impl<'a> Run<'a> {
                 result => result?,
             },
         }
-        self.origins.insert(name, origin);
+        self.origins.insert(name.clone(), origin);
         Ok(())
     }
 
@@ -204,7 +220,7 @@ impl<'a> Run<'a> {
     /// Makes a change, except in a dry run, and counts its messages.
     async fn count(
         &mut self,
-        to: Option<&ShortStr>,
+        to: To<'_>,
         messages: &[FoundMessage],
         change: impl Future<Output = Moved>,
     ) -> Result<(), ClientError> {
@@ -220,12 +236,13 @@ impl<'a> Run<'a> {
         moved.stopped.map_or(Ok(()), Err)
     }
 
-    fn note(&mut self, queue: Option<&ShortStr>, skipped: Option<&str>, messages: u64) {
-        self.report.add(MessageResult {
-            queue: queue.map(ToString::to_string),
-            skipped: skipped.map(str::to_owned),
-            messages,
-        });
+    fn note(&mut self, to: To<'_>, skipped: Option<&str>, messages: u64) {
+        let (queue, unverified) = match to {
+            To::Nowhere => (None, false),
+            To::Queue(name) => (Some(name.to_string()), false),
+            To::ClaimedOrigin(name) => (Some(name.to_string()), true),
+        };
+        self.report.add(MessageResult { queue, skipped: skipped.map(str::to_owned), unverified, messages });
     }
 }
 

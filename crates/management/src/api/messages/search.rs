@@ -126,9 +126,13 @@ pub(super) async fn list(
         for message in scan.next_page(&app).await.map_err(refused)? {
             let cursor = message.cursor;
             let origin = scan.origin_of(&app, &message).map(|queue| queue.to_string());
+            let is_unverified = origin.is_some() && message.origin().is_none();
             let mut view = record(&message.into_amqp091(&names[1]), asked.truncate.unwrap_or(SEEN_BODY));
             view["id"] = json!(cursor.to_string());
             view["origin"] = json!(origin);
+            if is_unverified {
+                view["origin_unverified"] = json!(true);
+            }
             view["delayed_until"] = json!(cursor.due().map(|due| due.0));
             append(&mut text, &view);
         }
