@@ -74,7 +74,7 @@ kinds! {
     CONNECTIONS_MANY: Warning, [ConnectionsMany], "Add nodes, or raise the open file limit or listen.connections_max.";
     CLIENTS_TURNED_AWAY: Warning, [ClientsTurnedAway], "Add nodes, or raise the open file limit or listen.connections_max.";
     CLIENTS_EVICTED: Warning, [ClientsEvicted], "The node's log names them. Lower their prefetch, or add memory.";
-    QUOTA_FULL: Error, [QuotaFills], "Consume or purge messages, or raise the quota with quorate ctl limits.";
+    QUOTA_FULL: Error, [QuotaFills], "Raise the quota with quorate ctl limits. To free stored bytes, consume or purge messages.";
     QUOTA_FILLS: Warning, [QuotaFills], "Check quorate ctl limits usage, and lower the usage or raise the quota.";
     TRANSACTION_UNFINISHED: Warning, [TransactionUnfinished], "Check quorate ctl cluster status for a Raft group without a majority.";
     LINK_FAILED: Error, [LinkFailed], "Remove the cause, or stop the link. It retries by itself.";

@@ -94,10 +94,18 @@ async fn federation_down(State(app): State<App>, vhost: InVhost, query: ListQuer
     answer(&query.without_page(), statuses(&app, vhost.as_deref()).await?, is_down, view::federation)
 }
 
+/// Returns the links that a caller may see.
+pub(super) async fn seen_by(app: &App, caller: &Caller) -> Result<Vec<Status>, Failure> {
+    if !caller.sees_all() && caller.sets_policies().is_err() {
+        return Ok(Vec::new());
+    }
+    let mut links = statuses(app, None).await?;
+    links.retain(|link| caller.knows(&app.broker.read_metadata(), link.id.vhost.as_bytes()));
+    Ok(links)
+}
+
 async fn all(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    let links =
-        if caller.sees_all() || caller.sets_policies().is_ok() { statuses(&app, None).await? } else { Vec::new() };
-    answer(&query, links, |link| caller.knows(&app.broker.read_metadata(), link.id.vhost.as_bytes()), view::link)
+    answer(&query, seen_by(&app, &caller).await?, |_| true, view::link)
 }
 
 async fn shovel(app: State<App>, caller: Caller, Path((vhost, name)): Path<(String, String)>) -> Outcome {

@@ -30,11 +30,9 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn list(State(app): State<App>, caller: Caller) -> Outcome {
-    let (mut is_critical, mut links) = (false, Vec::new());
-    if caller.sees_all() {
-        let listing = async { if let Some(links) = &app.links { links.list().await } else { Vec::new() } };
-        (is_critical, links) = tokio::join!(cluster::is_critical(&app), listing);
-    }
+    let is_critical = async { caller.sees_all() && cluster::is_critical(&app).await };
+    let (is_critical, links) = tokio::join!(is_critical, super::links::seen_by(&app, &caller));
+    let links = links?;
     // The queues and the tenants may be a hundred thousand.
     let budgets = Arc::clone(&app.budgets);
     let finding = budgets.searches.run(move || {

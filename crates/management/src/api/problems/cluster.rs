@@ -118,7 +118,8 @@ fn of_groups(cluster: &ClusterView, lost: &[u32], is_critical: bool) -> Vec<Prob
     };
     let count = |is_so: &dyn Fn(&GroupView) -> bool| cluster.groups.iter().filter(|group| is_so(group)).count();
     let stopped = count(&|group| spare(group).is_none());
-    let electing = count(&|group| spare(group).is_some() && group.leader.is_none());
+    // A replica names its old leader until it hears of a new one.
+    let electing = count(&|group| spare(group).is_some() && !group.leader.iter().any(|leader| is_live(&leader)));
     // A single node, and a shard that is meant to have one replica, never had a spare.
     let is_replicated = |group: &GroupView| cluster.nodes.len() > 1 && (group.id == 0 || group.wanted.len() > 1);
     let endangered = count(&|group| spare(group) == Some(0) && is_replicated(group));
@@ -189,7 +190,7 @@ mod tests {
         let members: Vec<String> = members.iter().map(|name| (*name).to_owned()).collect();
         let cluster = ClusterView {
             nodes: ["a", "b", "c"].into_iter().zip(live).map(node).collect(),
-            groups: vec![GroupView { id: 1, leader: Some("a".to_owned()), wanted: members.clone(), members }],
+            groups: vec![GroupView { id: 1, leader: members.first().cloned(), wanted: members.clone(), members }],
             ..ClusterView::default()
         };
         of_groups(&cluster, &[], is_critical).into_iter().map(|problem| problem.kind).collect()
@@ -202,6 +203,11 @@ mod tests {
         assert_eq!(kinds([true; 3], &all, true), ["no_spare_node"]);
         assert_eq!(kinds([true, true, false], &all, false), ["no_spare_node"]);
         assert_eq!(kinds([true, false, false], &all, true), ["majority_lost"]);
+    }
+
+    #[test]
+    fn a_group_whose_leader_is_down_has_none() {
+        assert_eq!(kinds([false, true, true], &["a", "b", "c"], false), ["no_leader", "no_spare_node"]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use api_documents::{Problem, ProblemObject, Problems};
-use metadata::Tenant;
+use metadata::{Measure, Quota, Tenant};
 
 use super::LISTED_MAX;
 use crate::{
@@ -22,7 +22,7 @@ pub(super) fn add(app: &App, caller: &Caller, all: &mut Problems) {
         Tenant::Vhost(name) => caller.knows(machine, name.as_bytes()),
         Tenant::User(name) => caller.sees_all() || caller.user.as_ref() == Some(name),
     });
-    all.problems.extend(limits.iter().filter_map(|limit| of_quota(app, limit)));
+    all.problems.extend(limits.iter().filter_map(of_quota));
 
     let mut stuck = app.statistics.queues_older_than(HEAD_AGE_MAX_S);
     stuck.sort_unstable_by_key(|(queue, age_s)| (Reverse(*age_s), *queue));
@@ -38,12 +38,27 @@ pub(super) fn add(app: &App, caller: &Caller, all: &mut Problems) {
     all.omitted += known.count();
 }
 
-fn of_quota(app: &App, limit: &LimitUsage) -> Option<Problem> {
-    let Level { value, usage } = limit.level?;
-    let is_full = limit.parts.is_some() && app.broker.is_quota_full(&limit.tenant);
-    // Being at one of these limits is normal, as for a device with its one connection.
-    let is_count = matches!(limit.name, "max-connections" | "max-channels" | "max-queues");
-    if !is_full && (is_count || value == 0 || u128::from(usage) * 5 <= u128::from(value) * 4) {
+/// Returns what a quota does to its tenant, if it holds the clients back until somebody acts.
+fn effect(quota: Quota, Level { value, usage }: Level) -> Option<&'static str> {
+    match quota.measure() {
+        // Publishers are blocked from 99 % on.
+        Measure::StoredBytes if value.saturating_sub(usage) > value / 100 => None,
+        Measure::StoredBytes if quota.is_per_connection() => Some("at least one of its publishers is blocked"),
+        Measure::StoredBytes => Some("its publishers are blocked"),
+        Measure::PublishRate | Measure::PublishByteRate => (value == 0).then_some("its publishers are blocked"),
+        Measure::DeclareRate => (value == 0).then_some("its declarations are blocked"),
+        Measure::ConnectionRate => (value == 0).then_some("its new connections are refused"),
+        // A client is told at once which declaration is too many, and can do everything else.
+        Measure::Exchanges | Measure::Bindings => None,
+    }
+}
+
+fn of_quota(limit: &LimitUsage) -> Option<Problem> {
+    let level @ Level { value, usage } = limit.level?;
+    // The other limits count connections, channels and queues. Being at those is normal, as for a device with one connection.
+    let quota = Quota::parse(limit.name.as_bytes())?;
+    let effect = effect(quota, level);
+    if effect.is_none() && (value == 0 || u128::from(usage) * 5 <= u128::from(value) * 4) {
         return None;
     }
     let (owner, object) = match &limit.tenant {
@@ -56,9 +71,37 @@ fn of_quota(app: &App, limit: &LimitUsage) -> Option<Problem> {
         parts.map(|(part, bytes)| format!("{} {}", part.replace('_', " "), size(*bytes))).collect();
     let parts = if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) };
     let used = format!("{owner} uses {} of its quota {} of {}{parts}", amount(usage), limit.name, amount(value));
-    Some(if is_full {
-        QUOTA_FULL.of(object, format!("{used}, so its publishers are blocked."))
-    } else {
-        QUOTA_FILLS.of(object, format!("{used}."))
+    Some(match effect {
+        Some(effect) => QUOTA_FULL.of(object, format!("{used}, so {effect}.")),
+        None => QUOTA_FILLS.of(object, format!("{used}.")),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use types::ShortStr;
+
+    use super::*;
+
+    #[test]
+    fn a_quota_is_full_when_it_holds_clients_back() {
+        for (name, value, usage, expected) in [
+            ("max-stored-bytes", 1000, 800, ""),
+            ("max-stored-bytes", 1000, 989, "quota_fills"),
+            ("max-stored-bytes", 1000, 990, "quota_full"),
+            ("max-stored-bytes-per-connection", 1000, 990, "quota_full"),
+            ("max-stored-bytes-per-connection", 0, 0, "quota_full"),
+            ("max-publish-rate", 10, 10, "quota_fills"),
+            ("max-publish-rate", 0, 0, "quota_full"),
+            ("max-publish-byte-rate-per-connection", 0, 0, "quota_full"),
+            ("max-declare-rate", 0, 0, "quota_full"),
+            ("max-connection-rate", 0, 0, "quota_full"),
+            ("max-exchanges", 0, 0, ""),
+            ("max-connections", 1, 1, ""),
+        ] {
+            let tenant = Tenant::User(ShortStr::from_static("u"));
+            let problem = of_quota(&LimitUsage { tenant, name, level: Some(Level { value, usage }), parts: None });
+            assert_eq!(problem.map(|problem| problem.kind).unwrap_or_default(), expected, "{name}: {usage} of {value}");
+        }
+    }
 }
