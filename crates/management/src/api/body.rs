@@ -120,8 +120,15 @@ pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     serde_json::from_value(object).map_err(|error| {
         let text = error.to_string();
         let missing = text.strip_prefix("missing field `").and_then(|rest| rest.split('`').next());
-        missing.map_or_else(|| text.clone(), |key| format!("[{{key_missing,{key}}}]"))
+        missing.map_or_else(|| without_value(&text), |key| format!("[{{key_missing,{key}}}]"))
     })
+}
+
+/// Leaves a value of the wrong type out of an error. It may be a password, and the audit log has the error.
+fn without_value(error: &str) -> String {
+    let parts = error.strip_prefix("invalid type: ").and_then(|rest| rest.rsplit_once(", expected "));
+    let Some((found, expected)) = parts else { return error.to_owned() };
+    format!("invalid type: {}, expected {expected}", found.split(['`', '"']).next().unwrap_or_default().trim_end())
 }
 
 fn object(bytes: &[u8]) -> Result<Value, String> {
@@ -169,6 +176,11 @@ mod tests {
         name: String,
         durable: Option<LenientBool>,
         priority: Option<Whole>,
+    }
+
+    #[test]
+    fn an_error_does_not_repeat_a_value_of_the_wrong_type() {
+        assert_eq!(read::<Sample>(br#"{"name": 73914682}"#).unwrap_err(), "invalid type: integer, expected a string");
     }
 
     #[test]
