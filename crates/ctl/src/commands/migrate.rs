@@ -16,6 +16,7 @@ mod fifo;
 mod finish;
 mod header_bindings;
 mod holds;
+mod item;
 mod old;
 mod parameter;
 mod plan;
@@ -37,7 +38,7 @@ use clap::Subcommand;
 use patterns::Expression;
 
 use self::{
-    documents::{Definitions, Link, Queue, read},
+    documents::{Checked, Definitions, FeatureFlag, Link, Queue, read, read_definitions},
     old::{Old, Options},
     shovels::{Clients, Phase},
     skipped::Skipped,
@@ -84,7 +85,7 @@ struct Migration<'a> {
     /// The queues that the operator has named as delay queues.
     delay_pattern: Option<Expression>,
     /// The policy keys by which queues behave as on RabbitMQ, as far as this cluster takes them.
-    order_keys: Option<serde_json::Value>,
+    order_keys: Option<fifo::Keys>,
     /// Set if a node of this cluster has refused the newer keys of shovels.
     has_older_nodes: AtomicBool,
 }
@@ -117,7 +118,7 @@ fn act_on(
         old: Old::connect(options)?,
         vhost,
         skipped: Skipped::load(client, vhost, &options.skip)?,
-        order_keys: fifo::available_keys(&client.get("feature-flags")?),
+        order_keys: fifo::available_keys(&read::<Vec<FeatureFlag>>("feature flags", &client.get("feature-flags")?)?),
         delay_pattern: delay_pattern.context("--delay-queues is not a valid pattern")?,
         has_older_nodes: AtomicBool::new(false),
     };
@@ -172,7 +173,7 @@ impl Migration<'_> {
     }
 
     fn new_definitions(&self) -> Result<Definitions> {
-        Definitions::of(self.new.clone().without_warnings().get("definitions")?)
+        read_definitions(&self.new.clone().without_warnings().get("definitions")?)
     }
 
     fn links(&self) -> Result<Vec<Link>> {
@@ -182,7 +183,9 @@ impl Migration<'_> {
     fn check_clusters(&self) -> Result<()> {
         // A node of an older version does not know this path, and would store the shovels without running them.
         self.new.get("quorate/links?columns=name")?;
-        if self.new.post_for("definitions-check", &parameter::probe())?.to_string().contains(parameter::UNKNOWN_KEY) {
+        let checked: Checked =
+            read("check of a shovel", &self.new.post_for("definitions-check", &parameter::probe())?)?;
+        if checked.refused.iter().any(|refused| refused.reason.contains(parameter::UNKNOWN_KEY)) {
             self.use_older_keys();
         }
         let other = self.old.get(shovels::CLUSTER_ID).ok();

@@ -5,14 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use api_documents::definitions::{Policy, Rule};
 
 use super::{
-    definitions::name,
-    policies::{Kind, object},
+    documents::Definitions,
+    policies::Kind,
     shovels::{PREFIX, prefixed},
 };
-use crate::output::text;
 
 const STREAMS: &str = "streams";
 /// The keys for which RabbitMQ skips a policy, from `capabilities/0` of each queue type in 3.10 and 4.2.
@@ -38,82 +37,74 @@ const UNSUPPORTED: [(&str, &str); 3] = [
 const RETENTION: [&str; 3] = ["max-age", "max-length-bytes", "stream-max-segment-size-bytes"];
 
 /// Replaces each policy that RabbitMQ skips for some types by one for each of the others. Returns the replaced ones.
-pub(super) fn narrow(definitions: &mut Value, is_version_3: bool) -> Vec<Value> {
+pub(super) fn narrow(definitions: &mut Definitions, is_version_3: bool) -> Vec<(Kind, Policy)> {
     let mut replaced = Vec::new();
     for kind in Kind::ALL {
-        let sets_retention = |item: &&Value| RETENTION.iter().any(|key| fields(item)["definition"].get(key).is_some());
-        let retaining: BTreeSet<_> =
-            kind.items(definitions).filter(sets_retention).map(|item| text(&item["vhost"])).collect();
-        let Some(Value::Array(section)) = definitions.get_mut(kind.section()) else { continue };
-        for item in std::mem::take(section) {
-            let (vhost, name) = name(&item);
-            if !kind.includes(&item) || name.starts_with(PREFIX) {
-                section.push(item);
-                continue;
-            }
-            let mut fields = fields(&item);
+        let section = kind.section_mut(definitions);
+        let sets_retention = |policy: &&Policy| RETENTION.iter().any(|key| policy.rule.definition.contains_key(*key));
+        let retaining: BTreeSet<_> = section.iter().filter(sets_retention).map(|policy| policy.vhost.clone()).collect();
+        for policy in std::mem::take(section) {
+            let Policy { vhost, name, rule } = &policy;
             let (targets, skipped): (Vec<_>, Vec<_>) =
-                targets(&fields).partition(|target| supports(target, &fields["definition"], is_version_3));
+                targets(rule).partition(|target| supports(target, rule, is_version_3));
             // Most policies have a key that streams lack. That matters only where one sets or hides a retention.
-            if skipped.is_empty() || (skipped == [STREAMS] && !retaining.contains(&vhost)) {
-                section.push(item);
+            if name.starts_with(PREFIX) || skipped.is_empty() || (skipped == [STREAMS] && !retaining.contains(vhost)) {
+                section.push(policy);
                 continue;
             }
             for (number, target) in targets.into_iter().enumerate() {
                 let name = if number == 0 { name.clone() } else { prefixed("", &format!("{name}.{target}")) };
-                fields["apply-to"] = target.into();
-                section.push(kind.item(&vhost, &name, fields.clone()));
+                let rule = Rule { apply_to: Some(target.to_owned()), ..rule.clone() };
+                section.push(Policy { vhost: vhost.clone(), name, rule });
             }
-            replaced.push(item);
+            replaced.push((kind, policy));
         }
     }
     replaced
 }
 
-fn fields(item: &Value) -> Value {
-    let mut fields = object(item.get("value").unwrap_or(item));
-    fields["definition"] = object(&fields["definition"]);
-    fields
-}
-
 /// Returns the narrowest values of `apply-to` that together cover what a policy names.
-fn targets(fields: &Value) -> impl Iterator<Item = &'static str> {
-    let apply_to = fields["apply-to"].as_str().unwrap_or("all");
+fn targets(rule: &Rule) -> impl Iterator<Item = &'static str> {
+    let apply_to = rule.target();
     let all = UNSUPPORTED.into_iter().map(|(target, _)| target).chain(["exchanges"]);
     all.filter(move |target| {
         apply_to == "all" || apply_to == *target || (apply_to == "queues" && *target != "exchanges")
     })
 }
 
-fn supports(target: &str, definition: &Value, is_version_3: bool) -> bool {
+fn supports(target: &str, rule: &Rule, is_version_3: bool) -> bool {
     let common = UNSUPPORTED.iter().find(|(one, _)| *one == target).map_or("", |(_, keys)| keys);
     let of_version = match target {
         "classic_queues" if is_version_3 => "queue-leader-locator",
         "classic_queues" => "max-in-memory-length max-in-memory-bytes",
         _ => "",
     };
-    common.split_whitespace().chain(of_version.split_whitespace()).all(|key| definition.get(key).is_none())
+    common.split_whitespace().chain(of_version.split_whitespace()).all(|key| !rule.definition.contains_key(key))
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::{
-        super::{documents::Queue, policies::Policies},
+        super::{
+            documents::examples::{partial, queue},
+            policies::Policies,
+        },
         *,
     };
 
     /// Returns the policies of a classic queue, a quorum queue and a stream. The later definitions have priority.
     fn applied(kind: Kind, definitions: &[Value], is_version_3: bool) -> [String; 3] {
         let policies = definitions.iter().enumerate().map(|(number, definition)| {
-            kind.item("v", &format!("p{number}"), json!({"pattern": "", "priority": number, "definition": definition}))
+            json!({"vhost": "v", "name": format!("p{number}"), "pattern": "", "priority": number, "definition": definition})
         });
-        let mut document = json!({kind.section(): Vec::from_iter(policies)});
+        let mut document = Definitions::default();
+        *kind.section_mut(&mut document) = serde_json::from_value(policies.collect()).unwrap();
         narrow(&mut document, is_version_3);
         let policies = Policies::of(&document);
         ["classic", "quorum", "stream"].map(|queue_type| {
-            let queue = Queue::example("q", queue_type, json!({}));
+            let queue = queue("q", queue_type, json!({}));
             policies.applied(kind, &queue).map(|policy| policy.name.clone()).unwrap_or_default()
         })
     }
@@ -145,13 +136,12 @@ mod tests {
     }
 
     #[test]
-    fn exchanges_keep_a_policy_and_other_parameters_stay() {
+    fn exchanges_keep_a_policy() {
         let policy =
             json!({"vhost": "v", "name": "p", "pattern": "", "apply-to": "all", "definition": {"ha-mode": "all"}});
-        let shovel = json!({"vhost": "v", "name": "s", "component": "shovel", "value": 1});
-        let mut document = json!({"policies": [policy], "parameters": [shovel]});
-        assert_eq!(narrow(&mut document, true), [policy]);
-        assert_eq!([0, 1].map(|at| text(&document["policies"][at]["apply-to"])), ["classic_queues", "exchanges"]);
-        assert_eq!(document["parameters"], json!([shovel]));
+        let mut document = partial(json!({"policies": [policy]}));
+        let policy = document.policies[0].clone();
+        assert_eq!(narrow(&mut document, true), [(Kind::Regular, policy)]);
+        assert_eq!([0, 1].map(|at| document.policies[at].rule.target()), ["classic_queues", "exchanges"]);
     }
 }

@@ -5,18 +5,18 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use serde_json::{Value, json};
+use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use super::{
-    Migration,
-    definitions::{self, SECTIONS, identity, name},
-    documents::Definitions,
+    Migration, definitions,
+    documents::{Definitions, GlobalParameter, Queue},
+    item::{Item, filtered, items},
     shovels::Direction,
 };
 use crate::{
     client::part,
-    output::{items, text},
+    output::{self, text},
 };
 
 const PREFIX: &str = "quorate-migrate-copied.";
@@ -31,29 +31,28 @@ pub(super) fn is_record(parameter: &str) -> bool {
 /// Returns the items of `wanted` that the destination lacks and has not deleted.
 ///
 /// A queue or a virtual host returns in any case, with all that was deleted with it, since it may have messages to move.
-pub(super) fn to_copy(direction: Direction, wanted: &Value, destination: &Value, new: &Definitions) -> Value {
-    let (mut missing, recorded) = (definitions::missing(wanted, destination), recorded(new));
-    let vhosts: BTreeSet<_> = items(&missing["vhosts"]).iter().map(|vhost| text(&vhost["name"])).collect();
-    let queues: BTreeSet<_> = items(&missing["queues"]).iter().map(name).collect();
-    let returns = |item: &Value| {
-        let vhost = text(&item["vhost"]);
-        vhosts.contains(&vhost)
-            || (item["destination_type"] == "queue" && queues.contains(&(vhost, text(&item["destination"]))))
+pub(super) fn to_copy(
+    direction: Direction,
+    wanted: &Definitions,
+    destination: &Definitions,
+    new: &Definitions,
+) -> Definitions {
+    let (missing, recorded) = (definitions::missing(wanted, destination), recorded_under(PREFIX, new));
+    let vhosts: BTreeSet<&str> = missing.vhosts.iter().map(|vhost| &*vhost.name).collect();
+    let queues: BTreeSet<_> = missing.queues.iter().map(Queue::key).collect();
+    let returns = |item: Item<'_>| {
+        item.place().0.is_some_and(|vhost| vhosts.contains(vhost))
+            || matches!(item, Item::Binding(binding) if binding.queue().is_some_and(|queue| queues.contains(&queue)))
     };
-    for (section, fields) in recorded_sections() {
-        if let Some(Value::Array(list)) = missing.get_mut(section) {
-            list.retain(|item| returns(item) || !recorded.contains(&hash(direction, section, item, fields)));
-        }
-    }
-    missing
+    filtered(&missing, |item| returns(item) || hash(direction, item).is_none_or(|hash| !recorded.contains(&hash)))
 }
 
 impl Migration<'_> {
     /// Records the items of `wanted` that the destination has.
-    pub(super) fn record_copied(&self, direction: Direction, wanted: &Value) -> Result<()> {
+    pub(super) fn record_copied(&self, direction: Direction, wanted: &Definitions) -> Result<()> {
         let new = self.new_definitions()?;
         let old = (direction == Direction::Back).then(|| self.old.definitions()).transpose()?;
-        let present = &hashes(direction, wanted) & &hashes(direction, &old.as_ref().unwrap_or(&new).raw);
+        let present = &hashes(direction, wanted) & &hashes(direction, old.as_ref().unwrap_or(&new));
         let parameters = records(&record_prefix(self.vhost), &present, &new);
         self.new.post_for("definitions", &json!({"global_parameters": parameters}))?;
         Ok(())
@@ -74,36 +73,25 @@ pub(super) fn record_prefix(vhost: Option<&str>) -> String {
 }
 
 /// Returns the parameters that complete the record under a prefix.
-fn records(prefix: &str, hashes: &BTreeSet<String>, new: &Definitions) -> Vec<Value> {
+fn records(prefix: &str, hashes: &BTreeSet<String>, new: &Definitions) -> Vec<GlobalParameter> {
     let fresh = Vec::from_iter(hashes - &recorded_under(prefix, new));
-    let record = |part: &[String]| json!({"name": format!("{prefix}{}", digest(&part.concat())), "value": part});
+    let record = |part: &[String]| GlobalParameter::new(format!("{prefix}{}", digest(&part.concat())), json!(part));
     fresh.chunks(HASHES_PER_PARAMETER).map(record).collect()
-}
-
-fn recorded(new: &Definitions) -> BTreeSet<String> {
-    recorded_under(PREFIX, new)
 }
 
 fn recorded_under(prefix: &str, new: &Definitions) -> BTreeSet<String> {
     let records = new.global_parameters.iter().filter(|item| item.name.starts_with(prefix));
-    records.flat_map(|record| items(&record.value)).map(text).collect()
+    records.flat_map(|record| output::items(&record.value)).map(text).collect()
 }
 
-fn recorded_sections() -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
-    SECTIONS.into_iter().filter(|(section, _)| !matches!(*section, "vhosts" | "queues"))
+fn hashes(direction: Direction, document: &Definitions) -> BTreeSet<String> {
+    items(document).filter_map(|item| hash(direction, item)).collect()
 }
 
-fn hashes(direction: Direction, document: &Value) -> BTreeSet<String> {
-    recorded_sections()
-        .flat_map(|(section, fields)| {
-            items(&document[section]).iter().map(move |item| hash(direction, section, item, fields))
-        })
-        .collect()
-}
-
-fn hash(direction: Direction, section: &str, item: &Value, fields: &[&str]) -> String {
+/// Returns `None` for an item that is not recorded.
+fn hash(direction: Direction, item: Item<'_>) -> Option<String> {
     let side = if direction == Direction::Back { "back " } else { "" };
-    digest(&format!("{side}{section}{}", identity(item, fields)))
+    (!matches!(item, Item::Vhost(_) | Item::Queue(_))).then(|| digest(&format!("{side}{}", item.identity())))
 }
 
 pub(super) fn digest(text: &str) -> String {
@@ -112,10 +100,12 @@ pub(super) fn digest(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use serde_json::Value;
 
-    fn record(direction: Direction, document: &Value) -> Vec<Value> {
-        records(PREFIX, &hashes(direction, document), &Definitions::partial(json!({})))
+    use super::{super::documents::examples::partial, *};
+
+    fn record(direction: Direction, document: &Definitions) -> Vec<GlobalParameter> {
+        records(PREFIX, &hashes(direction, document), &Definitions::default())
     }
 
     #[test]
@@ -123,32 +113,32 @@ mod tests {
         let [kept, gone] = ["kept", "gone"].map(|name| json!({"vhost": "v", "name": name}));
         let binding = |queue| json!({"vhost": "v", "source": "x", "destination": queue, "destination_type": "queue"});
         let bindings = ["kept", "gone"].map(binding);
-        let mut old = json!({"users": [{"name": "leaver"}], "queues": [kept, gone], "bindings": bindings});
-        let new =
-            Definitions::partial(json!({"queues": [kept], "global_parameters": record(Direction::Forward, &old)}));
-        old["users"] = json!([{"name": "leaver"}, {"name": "late"}]);
+        let mut old = partial(json!({"users": [{"name": "leaver"}], "queues": [kept, gone], "bindings": bindings}));
+        let new = partial(json!({"queues": [kept], "global_parameters": record(Direction::Forward, &old)}));
+        old.users = partial(json!({"users": [{"name": "leaver"}, {"name": "late"}]})).users;
         assert_eq!(
-            to_copy(Direction::Forward, &old, &new.raw, &new),
-            json!({"users": [{"name": "late"}], "queues": [gone], "bindings": [binding("gone")]})
+            to_copy(Direction::Forward, &old, &new, &new),
+            partial(json!({"users": [{"name": "late"}], "queues": [gone], "bindings": [binding("gone")]}))
         );
     }
 
     #[test]
     fn each_direction_has_its_own_record() {
-        let (wanted, empty) = (json!({"exchanges": [{"vhost": "v", "name": "x"}]}), json!({}));
+        let wanted = partial(json!({"exchanges": [{"vhost": "v", "name": "x", "type": "topic"}]}));
         for recorded in Direction::ALL {
-            let new = Definitions::partial(json!({"global_parameters": record(recorded, &wanted)}));
+            let new = Definitions { global_parameters: record(recorded, &wanted), ..Definitions::default() };
             for direction in Direction::ALL {
-                assert_eq!(to_copy(direction, &wanted, &empty, &new) == wanted, direction != recorded);
+                assert_eq!(to_copy(direction, &wanted, &Definitions::default(), &new) == wanted, direction != recorded);
             }
         }
     }
 
     #[test]
     fn a_long_record_fits_its_parameters() {
-        let users = json!({"users": Value::from_iter((0..3001).map(|name| json!({"name": name})))});
+        let users =
+            partial(json!({"users": Value::from_iter((0..3001).map(|name| json!({"name": name.to_string()})))}));
         let sizes =
-            Vec::from_iter(record(Direction::Forward, &users).iter().map(|record| record["value"].to_string().len()));
+            Vec::from_iter(record(Direction::Forward, &users).iter().map(|record| record.value.to_string().len()));
         assert_eq!(sizes, [57_001, 20]);
     }
 }

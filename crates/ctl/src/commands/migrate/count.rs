@@ -88,7 +88,7 @@ impl Outcome {
 impl Count {
     /// Takes the last status and the definitions of the destination.
     pub(super) fn of(status: Status, destination: &Definitions) -> Self {
-        let policies = Policies::of(&destination.raw);
+        let policies = Policies::of(destination);
         let queues = by_name(&destination.queues);
         let mut rows = Vec::new();
         for row in status.queues {
@@ -137,7 +137,7 @@ fn may_shrink(queue: &Queue, policies: &Policies) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{super::documents::examples::queue, *};
 
     #[test]
     fn a_ttl_or_a_length_limit_does_not_excuse_a_loss() {
@@ -147,8 +147,8 @@ mod tests {
             ("classic", "x-dead-letter-exchange", true),
             ("stream", "x-max-length-bytes", true),
         ] {
-            let queue = Queue::example("q", kind, json!({argument: 1}));
-            assert_eq!(may_shrink(&queue, &Policies::of(&json!({}))), expected);
+            let queue = queue("q", kind, json!({argument: 1}));
+            assert_eq!(may_shrink(&queue, &Policies::of(&Definitions::default())), expected);
         }
     }
 

@@ -20,7 +20,7 @@ impl Migration<'_> {
     /// Returns the delay queues in the definitions of the cluster that is being left.
     pub(super) fn delay_queues(&self, direction: Direction, definitions: &Definitions) -> Result<BTreeSet<Name>> {
         let Some(pattern) = &self.delay_pattern else { return Ok(BTreeSet::new()) };
-        let policies = Policies::of(&definitions.raw);
+        let policies = Policies::of(definitions);
         let queues: Vec<_> = definitions.queues.iter().filter(|queue| self.moves(queue)).collect();
         let mut delays = BTreeSet::new();
         for queue in queues.iter().filter(|queue| policies.has(queue, "dead-letter-exchange")) {

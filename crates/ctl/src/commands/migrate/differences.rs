@@ -92,18 +92,21 @@ pub(super) fn of_queue(queue: &Queue, policies: &Policies, order: Fifo, is_delay
 mod tests {
     use serde_json::json;
 
-    use super::*;
+    use super::{
+        super::documents::{Definitions, examples::queue},
+        *,
+    };
 
     #[test]
     fn limits_that_are_new_or_count_differently_are_named() {
-        let policies = Policies::of(&json!({}));
+        let policies = Policies::of(&Definitions::default());
         let names_limit = |order, arguments| {
-            let remarks = of_queue(&Queue::example("q", "quorum", arguments), &policies, order, false);
+            let remarks = of_queue(&queue("q", "quorum", arguments), &policies, order, false);
             remarks.concat().contains("delivery limit of 20")
         };
         assert!(names_limit(Fifo::All, json!({})));
         assert!(!names_limit(Fifo::All, json!({"x-delivery-limit": 5})) && !names_limit(Fifo::Classic, json!({})));
-        let stream = Queue::example("s", "stream", json!({"x-max-length-bytes": 1}));
+        let stream = queue("s", "stream", json!({"x-max-length-bytes": 1}));
         assert!(of_stream(&stream, &policies, true).concat().contains("32 bytes"));
     }
 }

@@ -1,11 +1,10 @@
 //! The answers of both clusters, as far as a migration decides by them.
 //!
-//! A name or a section that is missing is an error, since an empty list would mean that all queues are gone. Statistics
-//! are optional: RabbitMQ leaves them out, or writes an empty list, while it has none. That is also why queues are not
-//! read as [`api_documents::Queue`].
+//! Those that `api_documents` lacks, or that RabbitMQ writes in a form which its types do not take, are here.
 
 use anyhow::{Context, Result};
-use api_documents::Exchange;
+use api_documents::Listener;
+pub(super) use api_documents::definitions::{Definitions, GlobalParameter, Parameter, Queue};
 use serde::{Deserialize, Deserializer, de::DeserializeOwned};
 use serde_json::Value;
 
@@ -13,73 +12,53 @@ use super::{definitions::Name, shovels::Direction};
 
 /// Reads an answer, which `what` names in the error.
 pub(super) fn read<T: DeserializeOwned>(what: &str, answer: &Value) -> Result<T> {
-    T::deserialize(answer).with_context(|| format!("cannot understand the {what}, so the command stops here"))
+    T::deserialize(answer).with_context(|| not_understood(what))
 }
 
-/// The exported definitions of a cluster.
+pub(super) fn read_definitions(answer: &Value) -> Result<Definitions> {
+    Definitions::from_json(answer).with_context(|| not_understood("definitions"))
+}
+
+fn not_understood(what: &str) -> String {
+    format!("cannot understand the {what}, so the command stops here")
+}
+
+/// `/api/overview`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Overview {
+    pub(super) node: String,
+    pub(super) rabbitmq_version: String,
+    pub(super) disable_stats: bool,
+    pub(super) listeners: Vec<Listener>,
+}
+
+/// An item of `/api/feature-flags`.
 #[derive(Debug, Deserialize)]
-pub(super) struct Definitions {
-    /// The whole document. Items are copied from it, so that they keep the fields that are unknown here.
-    #[serde(skip)]
-    pub(super) raw: Value,
-    /// The parameters that are shovels of a migration.
-    #[serde(skip)]
-    pub(super) shovels: Vec<Shovel>,
-    pub(super) vhosts: Vec<Vhost>,
-    pub(super) queues: Vec<Queue>,
-    pub(super) exchanges: Vec<Exchange>,
-    pub(super) policies: Vec<Policy>,
-    pub(super) parameters: Vec<Parameter>,
-    pub(super) global_parameters: Vec<GlobalParameter>,
+pub(super) struct FeatureFlag {
+    pub(super) name: String,
+    pub(super) state: String,
 }
 
+/// An item of `/api/vhost-limits` or `/api/user-limits`.
 #[derive(Debug, Deserialize)]
-pub(super) struct Vhost {
-    pub(super) name: String,
-}
-
-/// A queue or a stream, in definitions or in the list of queues.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub(super) struct Queue {
-    pub(super) vhost: String,
-    pub(super) name: String,
-    #[serde(rename = "type")]
-    pub(super) kind: Option<String>,
-    #[serde(default)]
-    pub(super) exclusive: bool,
-    #[serde(default)]
-    pub(super) auto_delete: bool,
-    #[serde(default)]
-    pub(super) arguments: Value,
-    #[serde(default, deserialize_with = "count")]
-    pub(super) messages: Option<u64>,
-    #[serde(default, deserialize_with = "count")]
-    pub(super) message_bytes: Option<u64>,
-    #[serde(default, deserialize_with = "count")]
-    pub(super) consumers: Option<u64>,
-    #[serde(default, rename = "message_stats", deserialize_with = "deliveries")]
-    pub(super) delivered: Option<u64>,
-}
-
-#[derive(Debug, Deserialize)]
-pub(super) struct Policy {
-    pub(super) vhost: String,
-    pub(super) name: String,
-    pub(super) definition: Value,
-}
-
-#[derive(Debug, Deserialize)]
-pub(super) struct Parameter {
-    pub(super) vhost: String,
-    pub(super) component: String,
-    pub(super) name: String,
+pub(super) struct Limits {
+    #[serde(alias = "vhost", alias = "user")]
+    pub(super) owner: String,
     pub(super) value: Value,
 }
 
+/// The answer of `/api/definitions-check`.
 #[derive(Debug, Deserialize)]
-pub(super) struct GlobalParameter {
-    pub(super) name: String,
-    pub(super) value: Value,
+pub(super) struct Checked {
+    pub(super) refused: Vec<Refused>,
+    pub(super) warnings: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Refused {
+    pub(super) item: String,
+    pub(super) reason: String,
 }
 
 /// The parameter of one of the migration's shovels.
@@ -138,70 +117,21 @@ pub(super) struct Connection {
     pub(super) user: Option<String>,
     #[serde(default)]
     pub(super) protocol: Value,
-    #[serde(default)]
-    pub(super) client_properties: Value,
+    #[serde(default, rename = "client_properties", deserialize_with = "connection_name")]
+    pub(super) given_name: String,
 }
 
-impl Definitions {
-    pub(super) fn of(raw: Value) -> Result<Self> {
-        let mut definitions: Definitions = read("definitions", &raw)?;
-        for Parameter { vhost, component, name, value } in &definitions.parameters {
-            if let Some(direction) = Direction::of(component, name) {
-                let settings = read(&format!("shovel '{name}'"), value)?;
-                definitions.shovels.push(Shovel {
-                    key: (vhost.clone(), name.clone()),
-                    direction,
-                    settings,
-                    value: value.clone(),
-                });
-            }
-        }
-        Ok(Definitions { raw, ..definitions })
-    }
-
-    /// Reads a document that has only some sections.
-    #[cfg(test)]
-    pub(super) fn partial(mut raw: Value) -> Self {
-        for (section, _) in super::definitions::SECTIONS {
-            raw.as_object_mut().unwrap().entry(section).or_insert_with(|| Value::Array(Vec::new()));
-        }
-        Definitions::of(raw).unwrap()
-    }
-}
-
-impl Queue {
-    pub(super) fn key(&self) -> Name {
-        (self.vhost.clone(), self.name.clone())
-    }
-
-    pub(super) fn queue_type(&self) -> &str {
-        self.arguments["x-queue-type"].as_str().or(self.kind.as_deref()).unwrap_or("classic")
-    }
-
-    pub(super) fn is_stream(&self) -> bool {
-        self.kind.as_deref() == Some("stream") || self.queue_type() == "stream"
-    }
-
-    pub(super) fn has_argument(&self, name: &str) -> bool {
-        self.arguments.get(name).is_some()
-    }
-
-    /// Returns a queue in the virtual host `v`.
-    #[cfg(test)]
-    pub(super) fn example(name: &str, kind: &str, arguments: Value) -> Self {
-        Queue {
-            vhost: "v".to_owned(),
-            name: name.to_owned(),
-            kind: Some(kind.to_owned()),
-            arguments,
-            ..Queue::default()
-        }
-    }
-}
-
-impl Parameter {
-    pub(super) fn key(&self) -> Name {
-        (self.vhost.clone(), self.name.clone())
+impl Shovel {
+    /// Returns `None` for a parameter that is not a shovel of a migration.
+    pub(super) fn of(parameter: &Parameter) -> Option<Result<Self>> {
+        let direction = Direction::of(&parameter.component, &parameter.name)?;
+        let settings = read(&format!("shovel '{}'", parameter.name), &parameter.value);
+        Some(settings.map(|settings| Shovel {
+            key: parameter.key(),
+            direction,
+            settings,
+            value: parameter.value.clone(),
+        }))
     }
 }
 
@@ -236,30 +166,28 @@ impl Link {
     }
 }
 
-fn count<'de, D: Deserializer<'de>>(field: D) -> Result<Option<u64>, D::Error> {
-    Ok(Value::deserialize(field)?.as_u64())
+/// RabbitMQ writes an empty list for a client without properties.
+fn connection_name<'de, D: Deserializer<'de>>(properties: D) -> Result<String, D::Error> {
+    Ok(crate::output::text(&Value::deserialize(properties)?["connection_name"]))
 }
 
-fn deliveries<'de, D: Deserializer<'de>>(statistics: D) -> Result<Option<u64>, D::Error> {
-    Ok(Value::deserialize(statistics)?["deliver_get"].as_u64())
-}
-
+/// Documents for tests.
 #[cfg(test)]
-mod tests {
-    use serde_json::json;
+pub(super) mod examples {
+    use serde_json::{Map, json};
 
     use super::*;
 
-    #[test]
-    fn statistics_may_be_missing_but_no_name_and_no_section() {
-        let queue: Queue =
-            read("queue", &json!({"vhost": "v", "name": "q", "message_stats": [], "consumers": ""})).unwrap();
-        assert_eq!([queue.messages, queue.consumers, queue.delivered], [None; 3]);
-        read::<Queue>("queue", &json!({"vhost": "v"})).unwrap_err();
-        // As for an answer that is not JSON, such as a proxy's page.
-        read::<Vec<Queue>>("queues", &Value::Null).unwrap_err();
-        let mut document = Definitions::partial(json!({})).raw;
-        document.as_object_mut().unwrap().remove("queues");
-        assert!(format!("{:#}", Definitions::of(document).unwrap_err()).contains("missing field `queues`"));
+    /// Reads definitions that have only some sections.
+    pub(in super::super) fn partial(sections: Value) -> Definitions {
+        let mut document = Definitions::default().to_json();
+        document.as_object_mut().unwrap().extend(serde_json::from_value::<Map<_, _>>(sections).unwrap());
+        read_definitions(&document).unwrap()
+    }
+
+    /// Returns a queue in the virtual host `v`.
+    pub(in super::super) fn queue(name: &str, kind: &str, arguments: Value) -> Queue {
+        let arguments = serde_json::from_value(arguments).unwrap();
+        Queue { arguments, ..read("queue", &json!({"vhost": "v", "name": name, "type": kind})).unwrap() }
     }
 }

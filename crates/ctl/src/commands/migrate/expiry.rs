@@ -3,37 +3,41 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::{
     Migration,
     copied::{self, digest, record_prefix},
     definitions::Name,
-    documents::{Definitions, Parameter, Queue},
+    documents::{Definitions, GlobalParameter, Parameter, Queue, read},
     in_parallel,
 };
-use crate::{
-    client::part,
-    output::{items, text},
-};
+use crate::client::part;
 
 /// The component of the parameters that each keep one queue of this cluster from expiring.
 pub(super) const HOLD: &str = "expiry-hold";
+/// The part of a record's name that tells it from the other records.
+const RECORD: &str = "expired.";
 /// A parameter has at most 64 KiB, and a name at most 1,530 bytes in JSON.
 const NAMES_PER_PARAMETER: usize = 40;
 
 /// The virtual hosts in which a policy of either cluster sets `expires`.
 pub(super) struct Expiring(BTreeSet<String>);
 
+/// The value of a global parameter with queues that may have expired.
+#[derive(Serialize, Deserialize)]
+struct Record {
+    vhost: String,
+    expired: Vec<String>,
+}
+
 impl Expiring {
     pub(super) fn of(definitions: [&Definitions; 2]) -> Self {
-        let policies = definitions.iter().flat_map(|one| &one.policies);
-        let of_policies = policies.filter(|one| one.definition.get("expires").is_some()).map(|one| &one.vhost);
-        // An operator policy is a parameter, whose value RabbitMQ may export as nested lists.
-        let parameters = definitions.iter().flat_map(|one| &one.parameters);
-        let of_operators =
-            parameters.filter(|one| one.component == "operator_policy" && one.value.to_string().contains("expires"));
-        Expiring(of_policies.chain(of_operators.map(|one| &one.vhost)).cloned().collect())
+        let policies = definitions.iter().flat_map(|one| one.policies.iter().chain(&one.operator_policies));
+        Expiring(
+            policies.filter(|one| one.rule.definition.contains_key("expires")).map(|one| one.vhost.clone()).collect(),
+        )
     }
 
     pub(super) fn includes(&self, queue: &Queue) -> bool {
@@ -41,9 +45,9 @@ impl Expiring {
     }
 
     /// Returns the parameters for those of these queues that may expire, and have none in this cluster yet.
-    pub(super) fn holds(&self, queues: &[Queue], new: &Definitions) -> Vec<Value> {
+    pub(super) fn holds(&self, queues: &[Queue], new: &Definitions) -> Vec<Parameter> {
         let held: BTreeSet<_> = new.parameters.iter().filter(|one| one.component == HOLD).map(Parameter::key).collect();
-        let hold = |queue: &Queue| json!({"vhost": queue.vhost, "component": HOLD, "name": queue.name, "value": {}});
+        let hold = |queue: &Queue| Parameter::new(&queue.vhost, HOLD, &queue.name, json!({}));
         queues.iter().filter(|queue| self.includes(queue) && !held.contains(&queue.key())).map(hold).collect()
     }
 }
@@ -57,8 +61,10 @@ impl Migration<'_> {
         Ok(())
     }
 
-    pub(super) fn expired(&self, new: &Definitions) -> BTreeSet<Name> {
-        recorded_expiries(new).filter(|(vhost, _)| self.vhost.is_none_or(|only| vhost == only)).collect()
+    pub(super) fn expired(&self, new: &Definitions) -> Result<BTreeSet<Name>> {
+        let mut queues = recorded_expiries(new)?;
+        queues.retain(|(vhost, _)| self.includes(vhost));
+        Ok(queues)
     }
 
     /// Removes the holds. Each queue's time to expire starts then.
@@ -69,21 +75,27 @@ impl Migration<'_> {
     }
 }
 
-fn expiry_records(queues: &BTreeSet<Name>) -> Vec<Value> {
+fn expiry_records(queues: &BTreeSet<Name>) -> Vec<GlobalParameter> {
     let record = |queues: &[&Name]| {
         let vhost = &queues[0].0;
-        let value = json!({"vhost": vhost, "expired": Vec::from_iter(queues.iter().map(|(_, queue)| queue))});
-        json!({"name": format!("{}expired.{}", record_prefix(Some(vhost)), digest(&value.to_string())), "value": value})
+        let value =
+            json!(Record { vhost: vhost.clone(), expired: queues.iter().map(|(_, queue)| queue.clone()).collect() });
+        GlobalParameter::new(format!("{}{RECORD}{}", record_prefix(Some(vhost)), digest(&value.to_string())), value)
     };
     let queues = Vec::from_iter(queues);
     let by_vhost = queues.chunk_by(|one, next| one.0 == next.0);
     by_vhost.flat_map(|queues| queues.chunks(NAMES_PER_PARAMETER)).map(record).collect()
 }
 
-fn recorded_expiries(new: &Definitions) -> impl Iterator<Item = Name> {
-    let records = new.global_parameters.iter().filter(|one| copied::is_record(&one.name));
-    let values = records.map(|record| &record.value);
-    values.flat_map(|value| items(&value["expired"]).iter().map(|queue| (text(&value["vhost"]), text(queue))))
+fn recorded_expiries(new: &Definitions) -> Result<BTreeSet<Name>> {
+    let mut queues = BTreeSet::new();
+    for parameter in
+        new.global_parameters.iter().filter(|one| copied::is_record(&one.name) && one.name.contains(RECORD))
+    {
+        let Record { vhost, expired } = read(&format!("global parameter '{}'", parameter.name), &parameter.value)?;
+        queues.extend(expired.into_iter().map(|queue| (vhost.clone(), queue)));
+    }
+    Ok(queues)
 }
 
 #[cfg(test)]
@@ -95,9 +107,9 @@ mod tests {
         let queue = |number: u32| (format!("v{}", number % 2), format!("{number:\u{1}>255}"));
         let queues: BTreeSet<Name> = (0..100).map(queue).collect();
         let records = expiry_records(&queues);
-        assert!(records.iter().all(|record| record["value"].to_string().len() < 64 * 1024));
+        assert!(records.iter().all(|record| record.value.to_string().len() < 64 * 1024));
         assert_eq!(
-            BTreeSet::from_iter(recorded_expiries(&Definitions::partial(json!({"global_parameters": records})))),
+            recorded_expiries(&Definitions { global_parameters: records, ..Definitions::default() }).unwrap(),
             queues
         );
     }

@@ -6,16 +6,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api_documents::definitions::{Policy, Rule};
 use capabilities::Capability;
-use serde_json::{Value, json};
+use serde_json::{Map, Value};
 
 use super::{
     copied::digest,
-    definitions::{Name, name},
-    documents::{Definitions, Queue},
-    policies::{Kind, Policies, object, patterns_for},
+    definitions::Name,
+    documents::{Definitions, FeatureFlag, Queue},
+    policies::{Kind, Policies, patterns_for},
 };
-use crate::output::items;
+
+/// The keys of a policy, with their values.
+pub(super) type Keys = Map<String, Value>;
 
 const POLICY: &str = "quorate-migrate.fifo";
 const KEY: &str = "max-priority";
@@ -43,17 +46,18 @@ impl Fifo {
     }
 
     /// Adds the policies to the definitions that are to be copied.
-    pub(super) fn add_policies(self, wanted: &mut Value, queues: &[Queue], new: &Definitions, keys: &Value) {
+    pub(super) fn add_policies(self, wanted: &mut Definitions, new: &Definitions, keys: &Keys) {
+        let queues = &wanted.queues;
         let moved: BTreeSet<Name> = queues.iter().map(Queue::key).collect();
         // Queues that were here before the migration keep their priorities.
         let residents = new.queues.iter().filter(|queue| !moved.contains(&queue.key()));
         let shared: BTreeSet<_> = residents.map(|queue| queue.vhost.clone()).collect();
-        let present: BTreeSet<Name> = Kind::ALL.iter().flat_map(|kind| kind.names(new)).collect();
+        let present: BTreeSet<Name> = Kind::ALL.iter().flat_map(|kind| kind.section(new)).map(Policy::key).collect();
         let mut by_vhost: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (vhost, queue) in queues.iter().filter(|queue| self.includes(queue)).map(Queue::key) {
             by_vhost.entry(vhost).or_default().push(queue);
         }
-        self.extend_operator_policies(wanted, queues, &shared, keys);
+        self.extend_operator_policies(wanted, &shared, keys);
         for (vhost, mut queues) in by_vhost {
             if !shared.contains(&vhost) || present.contains(&(vhost.clone(), POLICY.to_owned())) {
                 self.add_pair(wanted, &vhost, POLICY, ".*", keys);
@@ -66,22 +70,29 @@ impl Fifo {
         }
     }
 
-    fn add_pair(self, wanted: &mut Value, vhost: &str, name: &str, pattern: &str, keys: &Value) {
-        let apply_to = if self == Fifo::All { "queues" } else { "classic_queues" };
-        let fields = json!({"pattern": pattern, "apply-to": apply_to, "priority": PRIORITY, "definition": keys});
+    fn add_pair(self, wanted: &mut Definitions, vhost: &str, name: &str, pattern: &str, keys: &Keys) {
+        let rule = Rule {
+            pattern: pattern.to_owned(),
+            apply_to: Some(if self == Fifo::All { "queues" } else { "classic_queues" }.to_owned()),
+            priority: Some(PRIORITY.into()),
+            definition: keys.clone(),
+            ..Rule::default()
+        };
         for kind in Kind::ALL {
-            if let Some(section) = wanted[kind.section()].as_array_mut() {
-                section.push(kind.item(vhost, name, fields.clone()));
-            }
+            kind.section_mut(wanted).push(Policy {
+                vhost: vhost.to_owned(),
+                name: name.to_owned(),
+                rule: rule.clone(),
+            });
         }
     }
 
     /// Adds the key to the operator policies that need it, unless that would take another queue's priorities away.
-    fn extend_operator_policies(self, wanted: &mut Value, queues: &[Queue], shared: &BTreeSet<String>, keys: &Value) {
+    fn extend_operator_policies(self, wanted: &mut Definitions, shared: &BTreeSet<String>, keys: &Keys) {
         let policies = Policies::of(wanted);
         let mut needed = BTreeSet::new();
         let mut harmful = BTreeSet::new();
-        for queue in queues.iter().filter(|queue| is_subject_to_key(queue)) {
+        for queue in wanted.queues.iter().filter(|queue| is_subject_to_key(queue)) {
             let Some(policy) = policies.applied(Kind::Operator, queue) else { continue };
             let vhost = queue.vhost.clone();
             if !self.includes(queue) || shared.contains(&vhost) {
@@ -91,28 +102,23 @@ impl Fifo {
             }
         }
         let extended = &needed - &harmful;
-        for item in wanted["parameters"].as_array_mut().into_iter().flatten() {
-            if item["component"] == "operator_policy" && extended.contains(&name(item)) {
-                let mut fields = object(&item["value"]);
-                fields["definition"] = object(&fields["definition"]);
-                for (key, value) in keys.as_object().into_iter().flatten() {
-                    fields["definition"][key] = value.clone();
-                }
-                item["value"] = fields;
-            }
+        for policy in wanted.operator_policies.iter_mut().filter(|policy| extended.contains(&policy.key())) {
+            policy.rule.definition.extend(keys.clone());
         }
     }
 }
 
-/// Returns the keys that a cluster with these feature flags takes, with their values; `None` if it cannot keep the order.
-pub(super) fn available_keys(flags: &Value) -> Option<Value> {
+/// Returns the keys that a cluster with these feature flags takes; `None` if it cannot keep the order.
+pub(super) fn available_keys(flags: &[FeatureFlag]) -> Option<Keys> {
     let has = |capability: Capability| {
-        items(flags).iter().any(|flag| flag["name"] == capability.format().flag() && flag["state"] == "enabled")
+        flags.iter().any(|flag| flag.name == capability.format().flag() && flag.state == "enabled")
     };
+    let mut keys = Keys::from_iter([(KEY.to_owned(), 0.into())]);
     if has(Capability::ClassicPolicy) {
-        return Some(json!({KEY: 0, CLASSIC_KEY: true}));
+        keys.insert(CLASSIC_KEY.to_owned(), true.into());
+        return Some(keys);
     }
-    has(Capability::PriorityPolicy).then(|| json!({KEY: 0}))
+    has(Capability::PriorityPolicy).then_some(keys)
 }
 
 /// Returns whether the user's policies keep the key from a queue.
@@ -126,38 +132,43 @@ fn is_subject_to_key(queue: &Queue) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use serde_json::json;
+
+    use super::{super::documents::examples, *};
 
     fn queue(name: &str, kind: &str) -> Queue {
-        Queue::example(name, kind, json!({}))
+        examples::queue(name, kind, json!({}))
+    }
+
+    fn keys() -> Keys {
+        Keys::from_iter([(KEY.to_owned(), 0.into())])
     }
 
     #[test]
     fn queues_that_were_here_before_are_not_matched() {
         for (residents, pattern) in [(vec![], ".*"), (vec![queue("own", "classic")], "^(a)$")] {
-            let mut wanted = json!({"policies": []});
-            let new = Definitions { queues: residents, ..Definitions::partial(json!({})) };
+            let mut wanted =
+                Definitions { queues: vec![queue("a", "classic"), queue("b", "quorum")], ..Definitions::default() };
             Fifo::Classic.add_policies(
                 &mut wanted,
-                &[queue("a", "classic"), queue("b", "quorum")],
-                &new,
-                &json!({KEY: 0}),
+                &Definitions { queues: residents, ..Definitions::default() },
+                &keys(),
             );
-            assert_eq!(wanted["policies"][0]["pattern"], pattern);
+            assert_eq!(wanted.policies[0].rule.pattern, pattern);
         }
     }
 
     #[test]
     fn an_operator_policy_gets_the_key_only_if_none_of_its_queues_has_priorities() {
         for (other, expected) in [("classic", false), ("quorum", true)] {
-            let [regular, operator] =
-                Kind::ALL.map(|kind| kind.item("v", "p", json!({"pattern": "", "definition": {"max-length": 1}})));
-            let queues = [queue("a", "classic"), queue("b", other)];
-            let mut wanted = json!({"policies": [regular], "parameters": [operator]});
-            Fifo::Classic.add_policies(&mut wanted, &queues, &Definitions::partial(json!({})), &json!({KEY: 0}));
+            let policy = json!({"vhost": "v", "name": "p", "pattern": "", "definition": {"max-length": 1}});
+            let mut wanted = examples::partial(json!({"policies": [policy]}));
+            wanted.operator_policies.clone_from(&wanted.policies);
+            wanted.queues = vec![queue("a", "classic"), queue("b", other)];
+            Fifo::Classic.add_policies(&mut wanted, &Definitions::default(), &keys());
             let policies = Policies::of(&wanted);
-            assert_eq!(is_displaced(&queues[0], &policies), expected);
-            assert_eq!(policies.values(&queues[0], "max-length").count(), 2);
+            assert_eq!(is_displaced(&wanted.queues[0], &policies), expected);
+            assert_eq!(policies.values(&wanted.queues[0], "max-length").count(), 2);
         }
     }
 }

@@ -27,7 +27,7 @@ impl Migration<'_> {
         let direction = self.direction()?;
         let status = self.drain(direction, wait, ignores_clients)?;
         let (old, new) = self.definitions()?;
-        let expired = self.expired(&new);
+        let expired = self.expired(&new)?;
         let count = Count::of(status, if direction == Direction::Back { &old } else { &new });
         self.clean_up(&old, &new, direction)?;
         let report = count.verdict(format)?;
@@ -107,7 +107,7 @@ impl Migration<'_> {
         streams.advance(&self.links()?);
         self.new.post_for("definitions", &streams.definitions())?;
         // The shovels that keep queues alive are deleted late. One stays until the end, so that the command can be repeated.
-        let mut shovels: Vec<_> = self.shovels(new).collect();
+        let mut shovels = self.shovels(new)?;
         shovels.sort_by_key(|one| (one.direction == direction, one.settings.dest_keep_alive.is_some()));
         let last = shovels.pop();
         let (late, early): (Vec<_>, Vec<_>) =

@@ -4,15 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use api_documents::Exchange;
-use serde_json::{Value, json};
+use api_documents::definitions::{Binding, Exchange, Policy};
+use serde_json::{Map, Value, json};
 
 use super::{
     Migration,
     copied::digest,
     definitions::Name,
     documents::{Definitions, Queue},
-    policies::{Kind, Policies, Policy, patterns_for},
+    policies::{Kind, Policies, patterns_for},
     shovels::Direction,
 };
 use crate::{
@@ -39,7 +39,9 @@ impl<'a> Expiry<'a> {
         let mut all = BTreeMap::new();
         for queue in queues {
             let Some(policy) = policies.applied(kind, queue) else { continue };
-            if let Some(expires_ms) = policy.definition["expires"].as_u64().filter(|ms| *ms < EXPIRES_MS) {
+            if let Some(expires_ms) =
+                policy.rule.definition.get("expires").and_then(Value::as_u64).filter(|ms| *ms < EXPIRES_MS)
+            {
                 let (vhost, name) = queue.key();
                 let entry = all.entry((vhost.clone(), &policy.name));
                 entry.or_insert_with(|| Expiry { vhost, policy, expires_ms, queues: Vec::new() }).queues.push(name);
@@ -55,11 +57,11 @@ impl Migration<'_> {
     ///
     /// Returns the queues that can still expire there, each with its time in milliseconds.
     pub(super) fn hold_old_queues(&self, old: &Definitions, queues: &[&Queue]) -> Result<BTreeMap<Name, u64>> {
-        let policies = Policies::of(&old.raw);
-        let own_expiry = |queue: &&Queue| Some((queue.key(), queue.arguments["x-expires"].as_u64()?));
+        let policies = Policies::of(old);
+        let own_expiry = |queue: &&Queue| Some((queue.key(), queue.arguments.get("x-expires")?.as_u64()?));
         let mut expiries: BTreeMap<_, _> = queues.iter().filter_map(own_expiry).collect();
         for kind in Kind::ALL {
-            let present = kind.names(old).into_iter().filter(|(vhost, _)| self.includes(vhost));
+            let present = kind.section(old).iter().map(Policy::key).filter(|(vhost, _)| self.includes(vhost));
             let mut stale: BTreeSet<_> = present.filter(|(_, name)| name.starts_with(HOLD)).collect();
             for Expiry { vhost, policy, expires_ms, queues } in Expiry::all(kind, &policies, queues) {
                 let mut refusal = None;
@@ -90,23 +92,29 @@ impl Migration<'_> {
 
     /// Returns the definitions that give a binding to each auto-delete exchange of the cluster that is being left. It
     /// would otherwise be deleted with the queue of its last consumer, while its publishers are still there.
-    pub(super) fn exchange_holds(&self, source: &Definitions) -> Value {
+    pub(super) fn exchange_holds(&self, source: &Definitions) -> Definitions {
         let mut exchanges = BTreeMap::new();
         let mut bindings = Vec::new();
         for Exchange { vhost, name: exchange, .. } in self.held_exchanges(source) {
-            bindings.push(json!({
-                "vhost": vhost, "source": exchange, "destination": HOLD, "destination_type": "exchange",
-                "routing_key": HOLD, "arguments": {HOLD: true},
-            }));
+            bindings.push(Binding {
+                vhost: vhost.clone(),
+                source: exchange.clone(),
+                destination: HOLD.to_owned(),
+                destination_type: "exchange".to_owned(),
+                routing_key: HOLD.to_owned(),
+                arguments: Map::from_iter([(HOLD.to_owned(), true.into())]),
+                ..Binding::default()
+            });
             exchanges.insert(vhost.clone(), fanout(vhost, HOLD));
         }
-        json!({"exchanges": Vec::from_iter(exchanges.into_values()), "bindings": bindings})
+        Definitions { exchanges: exchanges.into_values().collect(), bindings, ..Definitions::default() }
     }
 
     /// Declares the destination's auto-delete exchanges again. After a change of direction they had holds too, and one
     /// without other bindings was deleted with its hold.
     pub(super) fn restore_exchanges(&self, destination: &Definitions, direction: Direction) -> Result<()> {
-        let document = json!({"exchanges": self.held_exchanges(destination)});
+        let exchanges = self.held_exchanges(destination).into_iter().cloned().collect();
+        let document = Definitions { exchanges, ..Definitions::default() };
         match direction {
             Direction::Forward => self.import_new("definitions", &document),
             Direction::Back => self.import_old(&document),
@@ -114,27 +122,31 @@ impl Migration<'_> {
     }
 
     fn held_exchanges<'a>(&self, definitions: &'a Definitions) -> Vec<&'a Exchange> {
-        let (all, policies) = (definitions.exchanges.iter(), Policies::of(&definitions.raw));
+        let (all, policies) = (definitions.exchanges.iter(), Policies::of(definitions));
         all.filter(|one| self.includes(&one.vhost) && can_be_held(one, &policies)).collect()
     }
 }
 
 /// Returns an exchange of the migration. It is its own alternate exchange, so that no policy gives it another.
-pub(super) fn fanout(vhost: &str, name: &str) -> Value {
-    json!({
-        "vhost": vhost, "name": name, "type": "fanout", "durable": true, "auto_delete": false, "internal": false,
-        "arguments": {"alternate-exchange": name},
-    })
+pub(super) fn fanout(vhost: &str, name: &str) -> Exchange {
+    Exchange {
+        vhost: vhost.to_owned(),
+        name: name.to_owned(),
+        kind: "fanout".to_owned(),
+        durable: Some(true),
+        arguments: Map::from_iter([("alternate-exchange".to_owned(), name.into())]),
+        ..Exchange::default()
+    }
 }
 
 /// Returns whether an exchange is auto-delete, and one more binding would not change where its messages go.
 pub(super) fn can_be_held(exchange: &Exchange, policies: &Policies) -> bool {
-    let has_alternate = |settings: &Value| settings.get("alternate-exchange").is_some();
+    let has_alternate = |settings: &Map<String, Value>| settings.contains_key("alternate-exchange");
     let is_neutral = match exchange.kind.as_str() {
         "direct" | "topic" | "headers" => true,
         "fanout" => {
             !has_alternate(&exchange.arguments)
-                && !policies.of_exchange(exchange).is_some_and(|policy| has_alternate(&policy.definition))
+                && !policies.of_exchange(exchange).is_some_and(|policy| has_alternate(&policy.rule.definition))
         }
         _ => false,
     };
@@ -143,9 +155,9 @@ pub(super) fn can_be_held(exchange: &Exchange, policies: &Policies) -> bool {
 
 /// Returns policies that name these queues, and keep the other keys of their policy.
 fn overrides(policy: &Policy, queues: &[String]) -> Vec<Value> {
-    let mut definition = policy.definition.clone();
-    definition["expires"] = EXPIRES_MS.into();
-    let priority = policy.priority.saturating_add(1);
+    let mut definition = policy.rule.definition.clone();
+    definition.insert("expires".to_owned(), EXPIRES_MS.into());
+    let priority = policy.rule.rank().saturating_add(1);
     let fields =
         |pattern| json!({"pattern": pattern, "apply-to": "queues", "priority": priority, "definition": definition});
     patterns_for(queues).into_iter().map(fields).collect()
@@ -153,12 +165,12 @@ fn overrides(policy: &Policy, queues: &[String]) -> Vec<Value> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{super::documents::examples::partial, *};
 
     #[test]
     fn a_fanout_exchange_is_not_held_if_a_policy_gives_it_an_alternate_exchange() {
-        let policy = json!({"vhost": "v", "pattern": "^a", "definition": {"alternate-exchange": "x"}});
-        let policies = Policies::of(&json!({"policies": [policy]}));
+        let policy = json!({"vhost": "v", "name": "p", "pattern": "^a", "definition": {"alternate-exchange": "x"}});
+        let policies = Policies::of(&partial(json!({"policies": [policy]})));
         let exchange = |name| {
             serde_json::from_value(json!({"vhost": "v", "name": name, "type": "fanout", "auto_delete": true})).unwrap()
         };

@@ -3,19 +3,20 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use api_documents::definitions::Policy;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::{
     applicability,
-    documents::{Definitions, Queue, read},
+    documents::{Definitions, Overview, Queue, read, read_definitions},
     fifo::Fifo,
     header_bindings,
+    policies::Kind,
 };
 use crate::{
     address,
     client::{Client, Error, TIMEOUT, part},
-    output::{items, text},
     secure::Certificates,
     target::Target,
 };
@@ -60,7 +61,7 @@ pub(super) struct Old {
     is_rabbitmq: bool,
     /// The address that the URL and the node's listeners suggest.
     guessed: String,
-    pub(super) overview: Value,
+    pub(super) overview: Overview,
 }
 
 /// RabbitMQ's addresses for each protocol, as URIs whose login and virtual host do not count.
@@ -101,6 +102,7 @@ impl Old {
             anyhow!("--from: {error}. Check the login, and that the port is that of the management API")
         })?;
         ensure!(overview.is_object(), "--from: {} is not a management API", client.node());
+        let overview = read("overview of --from", &overview)?;
         let guessed = guess(&overview, address::host(place), scheme == "https");
         let is_rabbitmq = client.get("quorate/links?columns=name").is_err();
         Ok(Old {
@@ -121,13 +123,18 @@ impl Old {
 
     /// Returns the definitions, so that they mean in this cluster what they mean there.
     pub(super) fn definitions(&self) -> Result<Definitions> {
-        let mut definitions = self.get("definitions")?;
+        let mut definitions = self.exported()?;
         self.translate(&mut definitions);
-        Definitions::of(definitions).context("--from")
+        Ok(definitions)
+    }
+
+    /// Returns the definitions as they are there.
+    pub(super) fn exported(&self) -> Result<Definitions> {
+        read_definitions(&self.get("definitions")?).context("--from")
     }
 
     /// Rewrites what this cluster would read differently. Returns the policies that it has replaced.
-    pub(super) fn translate(&self, definitions: &mut Value) -> Vec<Value> {
+    pub(super) fn translate(&self, definitions: &mut Definitions) -> Vec<(Kind, Policy)> {
         if !self.is_rabbitmq {
             return Vec::new();
         }
@@ -136,7 +143,7 @@ impl Old {
     }
 
     fn is_version_3(&self) -> bool {
-        text(&self.overview["rabbitmq_version"]).starts_with("3.")
+        self.overview.rabbitmq_version.starts_with("3.")
     }
 
     /// Imports definitions. Returns the reason if they are refused.
@@ -188,7 +195,7 @@ impl Old {
     }
 
     pub(super) fn lacks_statistics(&self) -> bool {
-        self.overview["disable_stats"] == true
+        self.overview.disable_stats
     }
 
     /// Returns the addresses for the shovels. `in_use` are those of an earlier command.
@@ -232,13 +239,13 @@ fn split(uri: &str) -> Option<(&str, &str, &str)> {
 }
 
 /// A password that was sent with TLS is not sent without it.
-fn guess(overview: &Value, host: &str, is_tls: bool) -> String {
+fn guess(overview: &Overview, host: &str, is_tls: bool) -> String {
     let (scheme, protocol, usual) = if is_tls { ("amqps", "amqp/ssl", 5671) } else { ("amqp", "amqp", 5672) };
     let port = port(overview, protocol).unwrap_or(usual);
     if host.contains(':') { format!("{scheme}://[{host}]:{port}") } else { format!("{scheme}://{host}:{port}") }
 }
 
-fn guess_for_streams(overview: &Value, amqp: &str) -> Option<String> {
+fn guess_for_streams(overview: &Overview, amqp: &str) -> Option<String> {
     let (scheme, place, query) = split(amqp)?;
     let port = port(overview, if scheme == "amqps" { "stream/ssl" } else { "stream" })?;
     let host = match place.rsplit_once(':') {
@@ -249,9 +256,9 @@ fn guess_for_streams(overview: &Value, amqp: &str) -> Option<String> {
 }
 
 /// Returns the port at which the node that has answered serves a protocol.
-fn port(overview: &Value, protocol: &str) -> Option<u64> {
-    let mut listeners = items(&overview["listeners"]).iter();
-    listeners.find(|one| one["protocol"] == protocol && one["node"] == overview["node"])?["port"].as_u64()
+fn port(overview: &Overview, protocol: &str) -> Option<u16> {
+    let listener = overview.listeners.iter().find(|one| one.protocol == protocol && one.node == overview.node)?;
+    Some(listener.port)
 }
 
 /// Keeps an error from being explained as one of this cluster.
@@ -275,7 +282,8 @@ mod tests {
     #[test]
     fn the_amqp_address_is_that_of_the_node_that_answers() {
         let listener = |node, port| json!({"node": node, "protocol": "amqp", "port": port});
-        let overview = json!({"node": "b", "listeners": [listener("a", 1), listener("b", 2)]});
+        let overview =
+            read("overview", &json!({"node": "b", "listeners": [listener("a", 1), listener("b", 2)]})).unwrap();
         assert_eq!([guess(&overview, "::1", false), guess(&overview, "h", true)], ["amqp://[::1]:2", "amqps://h:5671"]);
         assert_eq!(split("amqps://u:p@h:1/v?cacertfile=/a"), Some(("amqps", "h:1", "?cacertfile=/a")));
         assert_eq!(split("amqp:///v"), None);

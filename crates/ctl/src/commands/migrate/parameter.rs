@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{
     Migration,
     definitions::Name,
-    documents::{Queue, ShovelSettings, read},
+    documents::{Parameter, Queue, ShovelSettings, read},
     expiry::Expiring,
     old::Addresses,
     policies::Policies,
@@ -47,7 +47,7 @@ impl Setting {
 
 impl Migration<'_> {
     /// Returns the parameter of the shovel for a queue or a stream, if it has one in this phase.
-    pub(super) fn shovel(&self, setting: &Setting, source: &Queue, target: &Queue) -> Result<Option<Value>> {
+    pub(super) fn shovel(&self, setting: &Setting, source: &Queue, target: &Queue) -> Result<Option<Parameter>> {
         let key = source.key();
         let (vhost, queue) = &key;
         let direction = setting.phase.direction();
@@ -74,9 +74,7 @@ impl Migration<'_> {
         value[remote] = self.old.uris(vhost, addresses).into();
         value["src-queue"] = source.name.clone().into();
         value["reconnect-delay"] = 2.into();
-        Ok(Some(
-            json!({"vhost": vhost, "component": "shovel", "name": prefixed(direction.prefix(), queue), "value": value}),
-        ))
+        Ok(Some(Parameter::new(vhost, "shovel", &prefixed(direction.prefix(), queue), value)))
     }
 
     fn queue_settings(&self, setting: &Setting, source: &Queue, target: &Queue) -> Value {

@@ -6,20 +6,21 @@ use std::{
 };
 
 use anyhow::Result;
+use api_documents::{Node, NodeReport, definitions::OPERATOR_POLICY};
 use serde_json::{Value, json};
 
 use super::{
     Migration,
     definitions::{self, Name},
     differences,
-    documents::{Definitions, Queue, read},
+    documents::{Checked, Definitions, Limits, Overview, Queue, read},
     header_bindings, holds,
-    policies::Policies,
+    policies::{Kind, Policies},
     shovels::Direction,
     status::{CONNECTIONS, Client, QUEUES, ROWS_MAX},
 };
 use crate::{
-    output::{self, Format, columns, items, text},
+    output::{self, Format, columns},
     terminal::visible,
 };
 
@@ -45,28 +46,28 @@ impl Findings {
 
 impl Migration<'_> {
     pub(super) fn plan(&self, format: Format) -> Result<String> {
-        let (mut old, mut findings) = (self.old.get("definitions")?, Findings::default());
-        for policy in self.old.translate(&mut old).iter().filter(|policy| self.includes(&text(&policy["vhost"]))) {
+        let (mut old, mut findings) = (self.old.exported()?, Findings::default());
+        for (kind, policy) in self.old.translate(&mut old).iter().filter(|(_, policy)| self.includes(&policy.vhost)) {
             findings.add(
                 "RabbitMQ skips it for queue types that lack one of its keys: each other type gets a copy of its own",
-                described(policy["component"].as_str().unwrap_or("policy"), policy),
+                in_vhost(if *kind == Kind::Operator { OPERATOR_POLICY } else { "policy" }, &policy.name, &policy.vhost),
             );
         }
-        let (old, new) = (Definitions::of(old)?, self.new_definitions()?);
-        let wanted = self.wanted(&old, &new)?;
-        let missing = super::copied::to_copy(Direction::Forward, &wanted.raw, &new.raw, &new);
-        self.check_definitions(&wanted.raw, &missing, &new.raw, &mut findings)?;
+        let new = self.new_definitions()?;
+        let wanted = self.wanted(&old, &new);
+        let missing = super::copied::to_copy(Direction::Forward, &wanted, &new, &new);
+        self.check_definitions(&wanted, &missing, &new, &mut findings)?;
         check_exchanges(&wanted, &mut findings);
         let moved = self.check_queues(&old, &new, &missing, &mut findings)?;
         let clients = self.clients(&self.old.get(CONNECTIONS)?)?;
 
-        check_listeners(&self.old.overview, &self.new.get("overview")?, &mut findings);
+        check_listeners(&self.old.overview, &read("overview", &self.new.get("overview")?)?, &mut findings);
         let messages: u64 = moved.iter().filter_map(|queue| queue.messages).sum();
         let bytes: u64 = moved.iter().filter_map(|queue| queue.message_bytes).sum();
-        let nodes = self.new.get("nodes")?;
+        let nodes: Vec<Node> = read("list of nodes", &self.new.get("nodes")?)?;
         check_disks(&nodes, bytes, &mut findings);
-        self.check_limits(&moved, &clients, items(&nodes).len(), &mut findings)?;
-        let (counts, version) = (definitions::counts(&missing), text(&self.old.overview["rabbitmq_version"]));
+        self.check_limits(&moved, &clients, nodes.len(), &mut findings)?;
+        let (counts, version) = (definitions::counts(&missing), &self.old.overview.rabbitmq_version);
         let rows = findings.0.iter().flat_map(|(remark, objects)| {
             objects.iter().map(move |object| json!({"object": object, "remark": remark}))
         });
@@ -105,41 +106,42 @@ impl Migration<'_> {
         })
     }
 
-    fn check_definitions(&self, wanted: &Value, missing: &Value, new: &Value, findings: &mut Findings) -> Result<()> {
-        let checked = self.new.post_for("definitions-check", missing)?;
-        for refused in items(&checked["refused"]) {
-            findings.add(
-                "Not copied: this cluster refuses it",
-                format!("{}: {}", text(&refused["item"]), text(&refused["reason"]).trim()),
-            );
+    fn check_definitions(
+        &self,
+        wanted: &Definitions,
+        missing: &Definitions,
+        new: &Definitions,
+        findings: &mut Findings,
+    ) -> Result<()> {
+        let checked: Checked =
+            read("check of the definitions", &self.new.post_for("definitions-check", &missing.to_json())?)?;
+        for refused in checked.refused {
+            findings.add("Not copied: this cluster refuses it", format!("{}: {}", refused.item, refused.reason.trim()));
         }
-        items(&checked["warnings"]).iter().for_each(|warning| findings.add("Warnings of the import", text(warning)));
-        for (section, item) in definitions::differing(wanted, new) {
+        checked.warnings.into_iter().for_each(|warning| findings.add("Warnings of the import", warning));
+        for item in definitions::differing(wanted, new) {
+            let (section, (vhost, name)) = (item.section(), item.place());
             findings.add(
                 "Not copied: this cluster has it with other settings or another password hash, and keeps those",
-                described(section, item),
+                vhost.map_or_else(|| format!("{section} '{name}'"), |vhost| in_vhost(section, name, vhost)),
             );
         }
-        for link in items(&missing["parameters"])
-            .iter()
-            .filter(|one| one["component"] == "shovel" || one["component"] == "federation-upstream")
+        for link in missing.parameters.iter().filter(|one| matches!(&*one.component, "shovel" | "federation-upstream"))
         {
             findings.add(
                 "Copied but stopped: `quorate ctl links start` starts it",
-                described(&text(&link["component"]), link),
+                in_vhost(&link.component, &link.name, &link.vhost),
             );
         }
-        for policy in items(&missing["policies"]).iter().filter(|one| one["definition"]["max-priority"] == 0) {
+        for policy in missing.policies.iter().filter(|one| one.rule.definition.get("max-priority") == Some(&json!(0))) {
             findings.add(
                 "Added, so that queues that ignore priorities on RabbitMQ keep their order",
-                described("policy", policy),
+                in_vhost("policy", &policy.name, &policy.vhost),
             );
         }
-        let permitted = items(&wanted["permissions"])
-            .iter()
-            .filter(|one| one["user"] == *self.old.user && one["read"] != "" && one["read"] != "^$")
-            .map(|one| text(&one["vhost"]));
-        let used: BTreeSet<_> = items(&wanted["queues"]).iter().map(|queue| text(&queue["vhost"])).collect();
+        let own = wanted.permissions.iter().filter(|one| one.user == self.old.user);
+        let permitted = own.filter(|one| !matches!(&*one.read, "" | "^$")).map(|one| &one.vhost);
+        let used: BTreeSet<_> = wanted.queues.iter().map(|queue| &queue.vhost).collect();
         for vhost in used.difference(&permitted.collect()) {
             findings.add(
                 format!("Cannot be read: user '{}' has no read permission there", self.old.user),
@@ -154,13 +156,11 @@ impl Migration<'_> {
         &self,
         old: &Definitions,
         new: &Definitions,
-        missing: &Value,
+        missing: &Definitions,
         findings: &mut Findings,
     ) -> Result<Vec<Queue>> {
-        let merged = ["policies", "parameters"]
-            .map(|section| (section, [items(&new.raw[section]), items(&missing[section])].concat()));
-        let policies = Policies::of(&Value::from_iter(merged));
-        let streams = self.streams(old, new, self.has_stream_protocol(&self.addresses(new)))?;
+        let policies = Policies::of(new).with(missing);
+        let streams = self.streams(old, new, self.has_stream_protocol(&self.addresses(&self.shovels(new)?)))?;
         let delays = self.delay_queues(Direction::Forward, old)?;
         let here: Vec<Queue> = read("list of queues", &self.new.get(QUEUES)?)?;
         let filled: BTreeSet<Name> = here.iter().filter(|one| one.messages > Some(0)).map(Queue::key).collect();
@@ -205,23 +205,24 @@ impl Migration<'_> {
             let streams = queues.iter().filter(|queue| queue.is_stream()).count();
             queues.len().min(nodes + streams + queues.len() / SHOVELS_PER_CONNECTION)
         };
-        let mut check = |limits: &Value, owner: &str, key: &str, needed: usize| {
-            let Some(limit) = limits["value"][key].as_u64() else { return };
+        let mut check = |limits: &Limits, owner: &str, key: &str, needed: usize| {
+            let Some(limit) = limits.value.get(key).and_then(Value::as_u64) else { return };
             let owners = clients.iter().map(|client| if owner == "vhost" { &client.vhost } else { &client.user });
-            let used = owners.filter(|name| name.as_deref() == limits[owner].as_str()).count();
+            let used = owners.filter(|name| name.as_ref() == Some(&limits.owner)).count();
             if u64::try_from(used + needed).is_ok_and(|sum| sum >= limit) {
                 findings.add(
                     format!("Raise {key} on RabbitMQ: the shovels would leave no room for clients"),
-                    format!("{owner} '{}' allows {limit}, and they need up to {needed}", text(&limits[owner])),
+                    format!("{owner} '{}' allows {limit}, and they need up to {needed}", limits.owner),
                 );
             }
         };
-        for limits in items(&self.old.get("vhost-limits")?) {
-            if let Some(queues) = by_vhost.get(&text(&limits["vhost"])) {
+        let limits_at = |path| read::<Vec<Limits>>(&format!("{path} of --from"), &self.old.get(path)?);
+        for limits in &limits_at("vhost-limits")? {
+            if let Some(queues) = by_vhost.get(&limits.owner) {
                 check(limits, "vhost", "max-connections", connections(queues));
             }
         }
-        for limits in items(&self.old.get("user-limits")?).iter().filter(|limits| limits["user"] == *self.old.user) {
+        for limits in limits_at("user-limits")?.iter().filter(|limits| limits.owner == self.old.user) {
             check(limits, "user", "max-connections", by_vhost.values().map(connections).sum());
             check(limits, "user", "max-channels", moved.len());
         }
@@ -230,14 +231,14 @@ impl Migration<'_> {
 }
 
 fn check_exchanges(wanted: &Definitions, findings: &mut Findings) {
-    for (vhost, name) in header_bindings::uncertain(&wanted.raw) {
+    for (vhost, name) in header_bindings::uncertain(wanted) {
         findings.add(
             "Has bindings with values that are not texts, whose types are not exported. A copy may match other \
              messages, and its client may be unable to unbind it: let the clients bind again",
             in_vhost("exchange", &name, &vhost),
         );
     }
-    let policies = Policies::of(&wanted.raw);
+    let policies = Policies::of(wanted);
     for exchange in &wanted.exchanges {
         let mut add = |remark| findings.add(remark, in_vhost("exchange", &exchange.name, &exchange.vhost));
         match exchange.kind.as_str() {
@@ -255,27 +256,23 @@ fn check_exchanges(wanted: &Definitions, findings: &mut Findings) {
     }
 }
 
-fn check_disks(nodes: &Value, bytes: u64, findings: &mut Findings) {
-    for node in items(nodes) {
-        let (Some(free @ 1..), Some(limit)) = (node["disk_free"].as_u64(), node["disk_free_limit"].as_u64()) else {
+fn check_disks(nodes: &[Node], bytes: u64, findings: &mut Findings) {
+    for node in nodes {
+        let Some(NodeReport { disk_free: Some(free @ 1..), disk_free_limit: Some(limit), .. }) = node.report else {
             continue;
         };
         let room = free.saturating_sub(limit);
         if room < bytes {
-            findings.add(
-                "Too little disk for the backlog",
-                format!("node '{}' has {} MiB free", text(&node["name"]), room / MIB),
-            );
+            findings
+                .add("Too little disk for the backlog", format!("node '{}' has {} MiB free", node.name, room / MIB));
         }
     }
 }
 
 /// Compares the listeners in the overviews of both clusters.
-fn check_listeners(old: &Value, new: &Value, findings: &mut Findings) {
+fn check_listeners(old: &Overview, new: &Overview, findings: &mut Findings) {
     for (protocol, settings, left) in OPTIONAL {
-        let listens = |overview: &Value| {
-            items(&overview["listeners"]).iter().any(|one| text(&one["protocol"]).contains(protocol))
-        };
+        let listens = |overview: &Overview| overview.listeners.iter().any(|one| one.protocol.contains(protocol));
         if listens(old) {
             if let Some(left) = left {
                 findings.add(format!("Not moved: {left}"), protocol.to_uppercase());
@@ -285,11 +282,6 @@ fn check_listeners(old: &Value, new: &Value, findings: &mut Findings) {
             }
         }
     }
-}
-
-fn described(kind: &str, item: &Value) -> String {
-    let name = text(item.get("name").unwrap_or_else(|| &item["user"]));
-    item["vhost"].as_str().map_or_else(|| format!("{kind} '{name}'"), |vhost| in_vhost(kind, &name, vhost))
 }
 
 fn in_vhost(kind: &str, name: &str, vhost: &str) -> String {
@@ -303,7 +295,8 @@ mod tests {
     #[test]
     fn optional_protocols_need_a_listener_and_mqtt_leaves_its_retained_messages() {
         let remarks = |protocols: [&str; 2]| {
-            let [old, new] = protocols.map(|protocol| json!({"listeners": [{"protocol": protocol}]}));
+            let [old, new] =
+                protocols.map(|protocol| read("overview", &json!({"listeners": [{"protocol": protocol}]})).unwrap());
             let mut findings = Findings::default();
             check_listeners(&old, &new, &mut findings);
             Vec::from_iter(findings.0.into_keys())

@@ -2,16 +2,14 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use api_documents::Exchange;
+use api_documents::definitions::{Exchange, Policy};
 use patterns::Expression;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
-    definitions::Name,
-    documents::{Definitions, Parameter, Queue},
+    documents::{Definitions, Queue},
     shovels::PREFIX,
 };
-use crate::output::{items, text};
 
 /// A pattern has at most 4,096 bytes, and an escaped name at most 510.
 const PATTERN_BYTES: usize = 3000;
@@ -22,28 +20,17 @@ pub(super) enum Kind {
     Operator,
 }
 
-pub(super) struct Policy {
-    pub(super) kind: Kind,
-    pub(super) name: String,
-    pub(super) priority: i64,
-    pub(super) definition: Value,
-    apply_to: String,
+struct Compiled {
+    kind: Kind,
+    policy: Policy,
     pattern: Expression,
 }
 
 /// The policies of each virtual host, without those of a migration.
-pub(super) struct Policies(BTreeMap<String, Vec<Policy>>);
+pub(super) struct Policies(BTreeMap<String, Vec<Compiled>>);
 
 impl Kind {
     pub(super) const ALL: [Kind; 2] = [Kind::Regular, Kind::Operator];
-
-    /// Returns its section in definitions.
-    pub(super) fn section(self) -> &'static str {
-        match self {
-            Kind::Regular => "policies",
-            Kind::Operator => "parameters",
-        }
-    }
 
     /// Returns its path in the HTTP API.
     pub(super) fn path(self) -> &'static str {
@@ -53,59 +40,40 @@ impl Kind {
         }
     }
 
-    pub(super) fn items(self, definitions: &Value) -> impl Iterator<Item = &Value> {
-        items(&definitions[self.section()]).iter().filter(move |item| self.includes(item))
-    }
-
-    /// Returns the names of the policies of this kind.
-    pub(super) fn names(self, definitions: &Definitions) -> Vec<Name> {
+    pub(super) fn section(self, definitions: &Definitions) -> &[Policy] {
         match self {
-            Kind::Regular => definitions.policies.iter().map(|one| (one.vhost.clone(), one.name.clone())).collect(),
-            Kind::Operator => definitions
-                .parameters
-                .iter()
-                .filter(|one| one.component == "operator_policy")
-                .map(Parameter::key)
-                .collect(),
+            Kind::Regular => &definitions.policies,
+            Kind::Operator => &definitions.operator_policies,
         }
     }
 
-    /// Returns whether an item of its section is a policy.
-    pub(super) fn includes(self, item: &Value) -> bool {
-        self == Kind::Regular || item["component"] == "operator_policy"
-    }
-
-    /// Returns a policy as an item of definitions.
-    pub(super) fn item(self, vhost: &str, name: &str, fields: Value) -> Value {
-        let mut item = match self {
-            Kind::Regular => fields,
-            Kind::Operator => json!({"component": "operator_policy", "value": fields}),
-        };
-        item["vhost"] = vhost.into();
-        item["name"] = name.into();
-        item
+    pub(super) fn section_mut(self, definitions: &mut Definitions) -> &mut Vec<Policy> {
+        match self {
+            Kind::Regular => &mut definitions.policies,
+            Kind::Operator => &mut definitions.operator_policies,
+        }
     }
 }
 
 impl Policies {
-    pub(super) fn of(definitions: &Value) -> Self {
-        let mut policies: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    pub(super) fn of(definitions: &Definitions) -> Self {
+        Policies(BTreeMap::new()).with(definitions)
+    }
+
+    /// Adds the policies of other definitions.
+    pub(super) fn with(mut self, definitions: &Definitions) -> Self {
         for kind in Kind::ALL {
-            for item in kind.items(definitions).filter(|item| !text(&item["name"]).starts_with(PREFIX)) {
-                let fields = object(item.get("value").unwrap_or(item));
+            for policy in kind.section(definitions).iter().filter(|policy| !policy.name.starts_with(PREFIX)) {
                 // The import refuses such a policy, which the plan reports.
-                let Ok(pattern) = Expression::new(&text(&fields["pattern"])) else { continue };
-                policies.entry(text(&item["vhost"])).or_default().push(Policy {
+                let Ok(pattern) = Expression::new(&policy.rule.pattern) else { continue };
+                self.0.entry(policy.vhost.clone()).or_default().push(Compiled {
                     kind,
-                    name: text(&item["name"]),
-                    priority: fields["priority"].as_i64().unwrap_or(0),
-                    definition: object(&fields["definition"]),
-                    apply_to: fields["apply-to"].as_str().unwrap_or("all").to_owned(),
+                    policy: policy.clone(),
                     pattern,
                 });
             }
         }
-        Policies(policies)
+        self
     }
 
     pub(super) fn applied(&self, kind: Kind, queue: &Queue) -> Option<&Policy> {
@@ -125,15 +93,17 @@ impl Policies {
     fn best(&self, kind: Kind, vhost: &str, name: &str, targets: &[&str]) -> Option<&Policy> {
         let candidates = self.0.get(vhost)?.iter();
         candidates
-            .filter(|policy| policy.kind == kind && targets.contains(&&*policy.apply_to))
-            .filter(|policy| policy.pattern.matches(name.as_bytes()))
-            .min_by_key(|policy| (Reverse(policy.priority), &policy.name))
+            .filter(|one| one.kind == kind && targets.contains(&one.policy.rule.target()))
+            .filter(|one| one.pattern.matches(name.as_bytes()))
+            .map(|one| &one.policy)
+            .min_by_key(|policy| (Reverse(policy.rule.rank()), &policy.name))
     }
 
     /// Returns the values that a queue's arguments and policies have for a key.
     pub(super) fn values<'a>(&'a self, queue: &'a Queue, key: &'a str) -> impl Iterator<Item = &'a Value> {
-        let of_policies = Kind::ALL.into_iter().filter_map(move |kind| self.applied(kind, queue)?.definition.get(key));
-        queue.arguments.get(format!("x-{key}")).into_iter().chain(of_policies)
+        let of_policies =
+            Kind::ALL.into_iter().filter_map(move |kind| self.applied(kind, queue)?.rule.definition.get(key));
+        queue.arguments.get(&format!("x-{key}")).into_iter().chain(of_policies)
     }
 
     pub(super) fn has(&self, queue: &Queue, key: &str) -> bool {
@@ -169,25 +139,24 @@ fn escaped(name: &str) -> String {
     escaped
 }
 
-/// Some versions of RabbitMQ export the objects of an operator policy as lists of pairs.
-pub(super) fn object(value: &Value) -> Value {
-    match value {
-        Value::Array(pairs) => pairs.iter().map(|pair| (text(&pair[0]), pair[1].clone())).collect(),
-        other => other.clone(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use serde_json::json;
+
+    use super::{
+        super::documents::examples::{partial, queue},
+        *,
+    };
 
     #[test]
     fn the_lowest_limit_of_the_argument_and_the_two_winning_policies_applies() {
-        let policy = |priority, length| json!({"vhost": "v", "pattern": "", "priority": priority, "definition": {"max-length": length}});
-        let operator = Kind::Operator.item("v", "o", json!([["pattern", "^o"], ["definition", [["max-length", 5]]]]));
-        let policies = Policies::of(&json!({"policies": [policy(1, 9), policy(0, 1)], "parameters": [operator]}));
+        let policy = |priority, length| json!({"vhost": "v", "name": "p", "pattern": "", "priority": priority, "definition": {"max-length": length}});
+        let rule = json!({"pattern": "^o", "definition": {"max-length": 5}});
+        let operator = json!({"vhost": "v", "component": "operator_policy", "name": "o", "value": rule});
+        let policies =
+            Policies::of(&partial(json!({"policies": [policy(1, 9), policy(0, 1)], "parameters": [operator]})));
         for (name, own, expected) in [("q", 20, 9), ("o", 20, 5), ("o", 2, 2)] {
-            let queue = Queue::example(name, "classic", json!({"x-max-length": own}));
+            let queue = queue(name, "classic", json!({"x-max-length": own}));
             assert_eq!(policies.limit(&queue, "max-length"), Some(expected));
         }
     }

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
-use serde_json::{Value, json};
+use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use super::{
     Migration,
-    definitions::{Name, by_name, name},
-    documents::{Definitions, Link, Queue, Shovel},
+    definitions::{Name, by_name},
+    documents::{Definitions, Link, Parameter, Queue, Shovel},
     expiry::Expiring,
     in_parallel,
     old::Addresses,
@@ -97,12 +97,12 @@ impl Migration<'_> {
     pub(super) fn sync(&self, phase: Phase, clients: Clients) -> Result<Synced> {
         self.skipped.store(self.new)?;
         let (old, new) = self.definitions()?;
-        let mut present: BTreeMap<Name, &Shovel> =
-            self.shovels(&new).map(|shovel| (shovel.key.clone(), shovel)).collect();
+        let shovels = self.shovels(&new)?;
+        let mut present: BTreeMap<Name, &Shovel> = shovels.iter().map(|shovel| (shovel.key.clone(), shovel)).collect();
         if present.is_empty() {
             self.old.report_guess();
         }
-        let addresses = self.addresses(&new);
+        let addresses = self.addresses(&shovels);
         let mut streams = self.streams(&old, &new, self.has_stream_protocol(&addresses))?;
         let links = self.links()?;
         // A shovel that gets another address forgets its offset.
@@ -137,13 +137,13 @@ impl Migration<'_> {
         });
         // Their shovels, which are the only sign of them, are deleted next.
         self.record_expired(&expired)?;
-        let policies = Policies::of(&destination.raw);
+        let policies = Policies::of(destination);
         let setting = Setting { phase, clients, addresses, streams, expiring, old_expiries, delays, policies };
         // A queue that the destination had before keeps its own arguments.
         let mut wanted = BTreeMap::new();
         for queue in &queues {
             let target = declared.get(&queue.key()).copied().unwrap_or(queue);
-            wanted.extend(self.shovel(&setting, queue, target)?.map(|shovel| (name(&shovel), shovel)));
+            wanted.extend(self.shovel(&setting, queue, target)?.map(|shovel| (shovel.key(), shovel)));
         }
         let has_changed = self.replace_shovels(&present, wanted, &links, phase.direction())?;
         Ok(Synced { queues: queues.iter().map(Queue::key).collect(), delays: setting.delays, has_changed })
@@ -153,7 +153,7 @@ impl Migration<'_> {
     fn replace_shovels(
         &self,
         present: &BTreeMap<Name, &Shovel>,
-        mut wanted: BTreeMap<Name, Value>,
+        mut wanted: BTreeMap<Name, Parameter>,
         links: &[Link],
         direction: Direction,
     ) -> Result<bool> {
@@ -169,13 +169,14 @@ impl Migration<'_> {
         })?;
         let stopped: BTreeSet<_> = links.iter().filter(|link| link.is_stopped()).map(Link::key).collect();
         wanted.retain(|name, shovel| {
-            stopped.contains(name) || present.get(name).is_none_or(|there| there.value != shovel["value"])
+            stopped.contains(name) || present.get(name).is_none_or(|there| there.value != shovel.value)
         });
-        let mut changed: Vec<_> = wanted.into_values().collect();
+        let mut changed: Vec<Shovel> = wanted.values().filter_map(Shovel::of).collect::<Result<_>>()?;
         // Those that keep a queue from expiring must not wait for thousands of others.
-        changed.sort_by_key(|shovel| shovel["value"]["dest-keep-alive"].is_null());
+        changed.sort_by_key(|shovel| shovel.settings.dest_keep_alive.is_none());
         for batch in changed.chunks(IMPORT_SHOVELS) {
-            self.new.post_for("definitions?links=started", &json!({"parameters": batch}))?;
+            let parameters = Vec::from_iter(batch.iter().map(|shovel| &wanted[&shovel.key]));
+            self.new.post_for("definitions?links=started", &json!({"parameters": parameters}))?;
         }
         Ok(!changed.is_empty())
     }
@@ -194,9 +195,9 @@ impl Migration<'_> {
         deleted
     }
 
-    pub(super) fn addresses(&self, new: &Definitions) -> Addresses {
+    pub(super) fn addresses(&self, shovels: &[Shovel]) -> Addresses {
         let mut in_use = Addresses::default();
-        for Shovel { settings, .. } in self.shovels(new) {
+        for Shovel { settings, .. } in shovels {
             let list = if settings.uses_stream_protocol() { &mut in_use.stream } else { &mut in_use.amqp };
             if list.is_empty() {
                 *list = settings.remote_uris();
@@ -213,8 +214,9 @@ impl Migration<'_> {
         self.delete(&format!("parameters/shovel/{}/{}", part(vhost), part(name)))
     }
 
-    pub(super) fn shovels<'a>(&self, definitions: &'a Definitions) -> impl Iterator<Item = &'a Shovel> {
-        definitions.shovels.iter().filter(|shovel| self.includes(&shovel.key.0))
+    /// Returns the shovels of this migration.
+    pub(super) fn shovels(&self, new: &Definitions) -> Result<Vec<Shovel>> {
+        new.parameters.iter().filter(|one| self.includes(&one.vhost)).filter_map(Shovel::of).collect()
     }
 }
 

@@ -2,13 +2,20 @@
 
 use anyhow::{Context, Result};
 use patterns::Expression;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::copied::record_prefix;
-use crate::{
-    client::{Client, Error},
-    output::{items, text},
+use super::{
+    copied::record_prefix,
+    documents::{GlobalParameter, read},
 };
+use crate::client::{Client, Error};
+
+/// The value of the global parameter.
+#[derive(Serialize, Deserialize)]
+struct Record {
+    patterns: Vec<String>,
+}
 
 #[derive(Default)]
 pub(super) struct Skipped {
@@ -28,7 +35,10 @@ impl Skipped {
                 break;
             }
             match client.get(path) {
-                Ok(stored) => texts.extend(items(&stored["value"]["patterns"]).iter().map(text)),
+                Ok(stored) => {
+                    let stored: GlobalParameter = read(path, &stored)?;
+                    texts = read::<Record>(path, &stored.value)?.patterns;
+                }
                 Err(Error::NotFound(_)) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -42,7 +52,7 @@ impl Skipped {
 
     pub(super) fn store(&self, client: &Client) -> Result<()> {
         if !self.given.is_empty() {
-            client.put(&self.path, &json!({"value": {"patterns": self.given}}))?;
+            client.put(&self.path, &json!({"value": Record { patterns: self.given.clone() }}))?;
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use super::{
     shovels::{Direction, warn_of_deleted},
 };
 use crate::{
-    output::{self, Format, columns, text},
+    output::{self, Format, columns},
     terminal::visible,
 };
 
@@ -81,7 +81,7 @@ impl Migration<'_> {
     pub(super) fn status(&self) -> Result<Status> {
         let direction = self.direction()?;
         let (old, new) = self.definitions()?;
-        self.expired(&new).iter().for_each(warn_of_deleted);
+        self.expired(&new)?.iter().for_each(warn_of_deleted);
         let source = if direction == Direction::Back { new } else { old };
         self.report_deleted(&self.links()?, &source, direction);
         self.status_of(direction, &self.delay_queues(direction, &source)?)
@@ -129,8 +129,7 @@ impl Migration<'_> {
     }
 
     pub(super) fn clients(&self, connections: &Value) -> Result<Vec<Client>> {
-        let client = |Connection { name, vhost, user, protocol, client_properties }| {
-            let given_name = text(&client_properties["connection_name"]);
+        let client = |Connection { name, vhost, user, protocol, given_name }| {
             let is_own = (given_name.starts_with("Shovels of ") && user.as_ref() == Some(&self.old.user))
                 || Direction::ALL
                     .iter()
@@ -338,7 +337,7 @@ pub(super) fn table(rows: &[Value], paths: &[&str]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{super::documents::examples, *};
 
     #[test]
     fn without_statistics_only_the_connections_that_shovels_share_are_the_migrations() {
@@ -364,7 +363,7 @@ mod tests {
 
     #[test]
     fn a_migration_ends_only_when_both_clusters_agree_that_nothing_is_left() {
-        let queue = |kind, messages| Queue { messages: Some(messages), ..Queue::example("q", kind, json!({})) };
+        let queue = |kind, messages| Queue { messages: Some(messages), ..examples::queue("q", kind, json!({})) };
         let (empty, drained) = (queue("classic", 0), Link { drained: true, ..Link::default() });
         let busy = Link::default();
         let may_end = |source: &Queue, destination, link, clients| {
