@@ -102,6 +102,7 @@ pub(crate) async fn start(
     bug: Option<InjectedBug>,
     shutdown: &Shutdown,
 ) -> anyhow::Result<Running> {
+    let disk = Arc::clone(store);
     let store: Arc<dyn LogStore> = buggy_parts::store(bug, store);
     let listen = SocketAddr::from(([0, 0, 0, 0], PORT));
     let joined = Joined::join(config, listen, store, shutdown.clone()).await?;
@@ -114,7 +115,7 @@ pub(crate) async fn start(
     let metadata: Arc<dyn Metadata> = Arc::new(replication.clone());
     let counts: Arc<dyn Counts> = Arc::new(replication.clone());
     broker.attach(groups, metadata, counts);
-    Ok(Running { replication, broker })
+    Ok(Running { replication, broker, store: disk })
 }
 
 /// Returns the address at which a node listens for the others.

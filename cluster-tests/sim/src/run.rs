@@ -371,6 +371,7 @@ impl Run {
             return;
         }
         self.world.trace.event(&name(node), format_args!("killed (power: {power})"));
+        self.world.standby.note_kill();
         if power {
             self.links.set_dark(&self.sim, node, true);
         }

@@ -36,6 +36,7 @@ use crate::{
 pub(crate) struct Running {
     pub(crate) replication: Replication,
     pub(crate) broker: Arc<Broker>,
+    pub(crate) store: Arc<storage::sim::SimStore>,
 }
 
 /// The state of one node.

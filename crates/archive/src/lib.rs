@@ -6,15 +6,16 @@
 //! frame    = kind u8 | key u64 | length u32 | CRC-32 of the payload | CRC-32 of the chain | payload
 //! manifest = kind 1, key: version, payload: id u64 | time u64 | shards u32 | blobs u64 | pause u64 | cluster name
 //!            version 2 has before the name: count u32 | group u32, for each that is left out
-//!            version 3, a round, has there instead: cluster id | generation | (term | next index) for each group
+//!            version 3, a round, has after those: cluster id | generation | (term | next index) for each group
 //! segment  = kind 2, key and payload: a segment of the machine's snapshot
 //! blob     = kind 3, key: log index, payload: the entry's message records
 //! end      = kind 4
 //! failure  = kind 5, payload: why the backup has failed. It replaces the rest of the archive.
 //! live     = kind 6, only in a round, payload: the runs of all indexes whose blobs the state refers to
 //! ```
-//! A round leaves out the blobs that its reader has, and has only the end of a group that has not changed. What version 3
-//! adds is written in LEB128, with a count before each list. [`rounds`] stores rounds, and joins them to an archive.
+//! A round leaves out the blobs that its reader has, and has only the end of a group that has not changed or is left out.
+//! An empty blob stands for one that the cluster cannot read. What version 3 adds is written in LEB128, with a count before
+//! each list. [`rounds`] stores rounds, and joins them to an archive.
 //!
 //! A group's chain covers the archive's id, the group's number, and the first 17 bytes of each of its frames so far.
 //! So a frame that is missing, moved or from another archive is noticed, and each leader can write its group alone.
@@ -69,9 +70,10 @@ pub struct Manifest {
     pub pause_us: u64,
     /// The cluster's name.
     pub cluster_name: String,
-    /// The groups that had queues but were unavailable. The archive has them without any state.
+    /// The groups that had queues but were unavailable. The archive has them without any state, or if it is joined from
+    /// rounds, perhaps with an older one.
     pub left_out: Vec<u32>,
-    /// Set for a round, which never leaves a group out.
+    /// Set for a round.
     pub origin: Option<Origin>,
 }
 

@@ -35,6 +35,8 @@ pub struct Mark {
 /// What the reader of a round has: the states and live blobs of an earlier one. The default is nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Base {
+    /// The id of the earlier round.
+    pub id: u64,
     /// That of the earlier round.
     pub origin: Origin,
     /// For each group, the blobs that are to be sent again. Any number in it also asks for the group's state.
@@ -61,6 +63,7 @@ impl Base {
     /// Returns the body of the request for a round.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::new();
+        put_numbers([self.id], &mut out);
         self.origin.encode(&mut out);
         put_list(&self.wanted, &mut out, Runs::encode);
         out.into()
@@ -68,9 +71,10 @@ impl Base {
 
     /// Reads the body of a request; `None` if it is malformed. It may then want more blobs than were named.
     pub fn decode(mut bytes: Bytes) -> Option<Base> {
+        let id = number(&mut bytes)?;
         let origin = Origin::decode(&mut bytes)?;
         let wanted = of_groups(&mut bytes, |bytes| Some(Runs::decode(bytes)?.widened_to(WANTED_RUNS_MAX)))?;
-        (bytes.is_empty() && wanted.len() == origin.marks.len()).then_some(Base { origin, wanted })
+        (bytes.is_empty() && wanted.len() == origin.marks.len()).then_some(Base { id, origin, wanted })
     }
 
     /// Returns the mark of a group and the blobs that are wanted again; `None` if the reader has nothing of it.

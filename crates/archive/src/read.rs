@@ -154,7 +154,7 @@ fn manifest(version: u64, mut payload: Bytes) -> Option<Manifest> {
         shards: payload.try_get_u32_le().ok()?,
         blobs: payload.try_get_u64_le().ok()?,
         pause_us: payload.try_get_u64_le().ok()?,
-        left_out: if version == VERSION_PARTIAL { groups(&mut payload)? } else { Vec::new() },
+        left_out: if version == VERSION { Vec::new() } else { groups(&mut payload)? },
         origin: if version == VERSION_ROUND { Some(Origin::decode(&mut payload)?) } else { None },
         cluster_name: String::from_utf8(payload.into()).ok()?,
     })

@@ -20,16 +20,16 @@ impl Manifest {
         payload.put_u64_le(self.blobs);
         payload.put_u64_le(self.pause_us);
         let version = match &self.origin {
-            Some(origin) => {
-                origin.encode(&mut payload);
-                VERSION_ROUND
-            }
+            Some(_) => VERSION_ROUND,
             None if self.left_out.is_empty() => VERSION,
             None => VERSION_PARTIAL,
         };
-        if version == VERSION_PARTIAL {
+        if version != VERSION {
             payload.put_u32_le(u32::try_from(self.left_out.len()).expect("groups have 32-bit numbers"));
             self.left_out.iter().for_each(|group| payload.put_u32_le(*group));
+        }
+        if let Some(origin) = &self.origin {
+            origin.encode(&mut payload);
         }
         payload.put_slice(self.cluster_name.as_bytes());
         frame(&mut Chain::default(), MANIFEST, version, &payload, &mut out);

@@ -60,14 +60,19 @@ pub fn size(bytes: u64) -> String {
     crate::bytes::shown(&bytes.into())
 }
 
-/// Reads a time as [`utc`] writes it, or with another offset. A whole second stands for its last millisecond.
+/// Reads a time as [`utc`] writes it, or with another offset.
 ///
 /// # Errors
 /// When it is not in the form of RFC 3339, or before 1970.
 pub fn parse_utc(text: &str) -> Result<u64, &'static str> {
     let time = OffsetDateTime::parse(text, &Rfc3339).ok();
     let time_ms = time.and_then(|time| u64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok());
-    Ok(time_ms.ok_or("expected a time such as 2030-01-31T23:59:59Z")? + if text.contains('.') { 0 } else { 999 })
+    time_ms.ok_or("expected a time such as 2030-01-31T23:59:59Z")
+}
+
+/// Returns milliseconds since 1970 as in `2030-01-31T23:59:59.123Z`, which names one round exactly.
+pub fn exact_utc(time_ms: u64) -> String {
+    utc(time_ms).replace('Z', &format!(".{:03}Z", time_ms % 1000))
 }
 
 /// Returns milliseconds since 1970 as in `2030-01-31T23:59:59Z`.

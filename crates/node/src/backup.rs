@@ -2,6 +2,8 @@
 #![expect(clippy::print_stdout, reason = "a command line tool")]
 
 mod one_queue;
+mod opener;
+mod promotion;
 mod restore;
 mod salvage;
 mod source;
@@ -52,7 +54,7 @@ impl Command {
 }
 
 fn verify(path: &Path, keys: &Keys, lists: bool) -> Result<()> {
-    let (mut contents, mut depths) = (Contents::open(source::open(path, keys)?)?, Vec::new());
+    let (mut contents, mut depths) = (Contents::open(source::open(path, keys)?.0)?, Vec::new());
     let totals = contents.read_shards(clock::now(), &mut |_, part| {
         if let (Part::State(queues), true) = (part, lists) {
             depths.extend(
@@ -65,7 +67,12 @@ fn verify(path: &Path, keys: &Keys, lists: bool) -> Result<()> {
         let queue = contents.metadata.queue_by_id(id).filter(|queue| !queue.is_history)?;
         let [vhost, name] = [&queue.vhost, &queue.name].map(|name| name.to_string().escape_debug().to_string());
         let is_left_out = contents.manifest().left_out.contains(&queue.group.0);
-        let depth = if is_left_out { "left out".to_owned() } else { depth.to_string() };
+        let depth = match (is_left_out, depth, contents.without_body().get(&id)) {
+            (true, 0, _) => "left out".to_owned(),
+            (true, ..) => format!("{depth} of an older round"),
+            (false, _, Some(lost)) => format!("{depth}, and {lost} lost"),
+            (false, _, None) => depth.to_string(),
+        };
         Some(format!("{vhost}\t{name}\t{}\t{depth}\n", queue.type_name()))
     };
     let mut rows: Vec<_> = depths.into_iter().filter_map(row).collect();
@@ -73,7 +80,11 @@ fn verify(path: &Path, keys: &Keys, lists: bool) -> Result<()> {
     if lists {
         rows.insert(0, "vhost\tname\ttype\tmessages\n".to_owned());
     }
-    let verdict = if contents.manifest().left_out.is_empty() { "complete and undamaged" } else { "undamaged" };
+    let verdict = match contents.manifest() {
+        manifest if manifest.left_out.is_empty() && contents.without_body().is_empty() => "complete and undamaged",
+        manifest if manifest.origin.is_some() => "partial",
+        _ => "undamaged",
+    };
     let text = format!("{}{}The backup is {verdict}.\n", rows.concat(), describe(&contents, totals));
     // A reader such as `head` may stop early.
     io::Write::write_all(&mut io::stdout(), text.as_bytes()).ok();
@@ -93,8 +104,16 @@ fn describe(contents: &Contents<impl Read>, Totals { bytes, messages, overdue }:
     if !manifest.left_out.is_empty() {
         let groups = &manifest.left_out;
         let count = durable().filter(|queue| groups.contains(&queue.group.0)).count();
+        let fate = if manifest.origin.is_some() { "with older messages or none" } else { "without their messages" };
         text += &format!(
-            "INCOMPLETE: the unavailable groups {groups:?} are left out. Queues and streams without their messages: {count}\n"
+            "INCOMPLETE: the unavailable groups {groups:?} are left out. Queues and streams {fate}: {count}\n"
+        );
+    }
+    let lost = contents.without_body();
+    if !lost.is_empty() {
+        let (queues, messages) = (lost.len(), lost.values().sum::<u64>());
+        text += &format!(
+            "INCOMPLETE: messages without a body: {messages}. Their queues and streams, which `verify --list` names: {queues}\n"
         );
     }
     if overdue > 0 {

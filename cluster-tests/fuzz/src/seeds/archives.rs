@@ -23,7 +23,7 @@ pub(super) fn seeds() -> Result<Vec<Seed>> {
     }
     let partial = Manifest { shards: 2, left_out: vec![1], ..Manifest::default() }.encode();
     let folder = Memory::default();
-    let mut follower = Follower::open(Box::new(folder.clone()), Packing::new(false, Vec::new())?, &mut |_| {})?;
+    let mut follower = Follower::open(Box::new(folder.clone()), Packing::new(false, Vec::new())?, None, &mut |_| {})?;
     follower.store(&mut &round(1)[..])?;
     follower.store(&mut &round(2)[..])?;
     let directory = [ROUND_FILES.map(|name| piece(&folder.files()[name])).concat(), piece(&round(3))].concat();

@@ -4,7 +4,7 @@ use std::io;
 
 use archive::{
     Base, Reader,
-    rounds::{Follower, Memory, Packing, Whole},
+    rounds::{Choice, Chosen, Follower, Memory, Packing},
 };
 use bytes::Bytes;
 
@@ -28,7 +28,7 @@ const MAGIC_BYTES: usize = 16;
 const HEAD_BYTES: usize = 21;
 
 /// Takes a file from each piece, with valid checksums in the plain ones, and then the next round. A round that is
-/// stored after any damage has to be whole.
+/// stored after any damage has to be undamaged.
 pub fn rounds(data: &[u8]) {
     if let Some(base) = Base::decode(Bytes::copy_from_slice(data)) {
         assert_eq!(Base::decode(base.encode()), Some(base));
@@ -42,18 +42,23 @@ pub fn rounds(data: &[u8]) {
         }
         folder.files().insert(name.to_owned(), file.into());
     }
-    let choose = || Whole::choose(Box::new(folder.clone()), Vec::new(), None, &mut |_, _| {});
+    let choose = |accepts_partial| {
+        let choice = Choice { at_ms: Some(u64::MAX), accepts_partial };
+        Chosen::choose(Box::new(folder.clone()), Vec::new(), choice, &mut |_, _| {})
+    };
     memory::bounded(data.len(), FILE_BYTES, || {
-        if let Ok(whole) = choose() {
+        for round in [false, true].into_iter().flat_map(choose) {
             // The indexes may describe other files.
-            io::copy(&mut whole.read(), &mut io::sink()).ok();
+            io::copy(&mut round.read(), &mut io::sink()).ok();
         }
         let packing = Packing::new(false, Vec::new()).expect("there are no recipients");
-        let Ok(mut follower) = Follower::open(Box::new(folder.clone()), packing, &mut |_| {}) else { return };
+        let keep = "all:1s".parse().ok();
+        let Ok(mut follower) = Follower::open(Box::new(folder.clone()), packing, keep, &mut |_| {}) else { return };
         assert_eq!(Base::decode(follower.base().encode()), Some(follower.base()));
         let Ok(stored) = follower.store(&mut pieces.next().unwrap_or_default()) else { return };
-        follower.prune(&"all:1s".parse().expect("it is a rule")).expect("memory does not fail");
-        assert_eq!(choose().expect("a stored round is whole").number(), stored.number);
+        follower.prune(u64::MAX).expect("memory does not fail");
+        let chosen = choose(!stored.summary.gaps.is_empty()).expect("a stored round can be used");
+        assert_eq!((chosen.summary().number, chosen.damage().len()), (stored.summary.number, 0));
     });
 }
 

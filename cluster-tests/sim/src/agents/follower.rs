@@ -1,28 +1,40 @@
 //! A follower takes rounds into one directory, through any node. Each is promoted, and must equal a full backup of the
-//! same moment. In the bank's runs it must also balance.
+//! same moment. In the bank's runs each whole round must also balance.
 
-use std::{io::Read, time::Duration};
+use std::{
+    io::Read,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use anyhow::{Result, ensure};
 use archive::{
-    Base, Item, Mark, Origin, Reader,
-    rounds::{Follower, Memory, Packing, Whole},
+    Base, Item, Manifest, Mark, Reader,
+    rounds::{Choice, Chosen, Follower, Memory, Packing, Summary},
 };
+use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::Rng;
-use replication::{Replication, RequestHandlers};
+use replication::RequestHandlers;
+use storage::LogStore;
 use tokio::time::sleep;
+use types::{Blob, GroupId};
 
 use super::{
     Agent,
     backups::{download, restored_messages},
 };
-use crate::{invariants::Invariant, world::Phase};
+use crate::{
+    invariants::Invariant,
+    world::{Phase, Running},
+};
 
 /// The other site.
 #[derive(Debug, Default)]
 pub(crate) struct Standby {
     folder: tokio::sync::Mutex<Memory>,
+    /// Set from the kill of a node to the next stored round.
+    has_missed_kill: AtomicBool,
     pub(crate) counts: Mutex<Counts>,
 }
 
@@ -30,9 +42,32 @@ pub(crate) struct Standby {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Counts {
     pub(crate) promoted: u64,
+    partial: u64,
     /// Those for which the full backup met the same moment.
     compared: u64,
+    /// Those in which the bank has balanced.
     audited: u64,
+    /// The first ones after a node was killed.
+    after_kill: u64,
+    /// Those of a cluster that has had a forced recovery, or a restore that lacked a group.
+    after_recovery: u64,
+    /// Those with a blob that the asked node has trimmed.
+    trimmed: u64,
+}
+
+/// An archive in memory.
+struct Parts {
+    manifest: Manifest,
+    /// The segments, and the end of each group.
+    states: Vec<Item>,
+    /// The group and the index of each blob. Copies of a blob may differ in their dead records.
+    blobs: Vec<(GroupId, u64)>,
+}
+
+impl Standby {
+    pub(crate) fn note_kill(&self) {
+        self.has_missed_kill.store(true, Ordering::Relaxed);
+    }
 }
 
 pub(super) async fn run(mut agent: Agent) {
@@ -43,60 +78,93 @@ pub(super) async fn run(mut agent: Agent) {
     while agent.world.phase() == Phase::Work {
         sleep(Duration::from_millis(agent.random.random_range(0..4000))).await;
         let Ok(folder) = agent.world.standby.folder.try_lock() else { continue };
-        if let Err(why) = round(&agent, &running.replication, &folder).await {
+        if let Err(why) = round(&agent, &running, &folder).await {
             agent.world.violation(Invariant::BackupIsWhole.broken(format_args!("a round: {why:#}")));
         }
     }
 }
 
-async fn round(agent: &Agent, replication: &Replication, folder: &Memory) -> Result<()> {
-    let (bank, counts, mut damage) = (&agent.world.bank, &agent.world.standby.counts, Vec::new());
-    let mut follower =
-        Follower::open(Box::new(folder.clone()), Packing::new(false, Vec::new())?, &mut |one| damage.push(one))?;
+async fn round(agent: &Agent, running: &Running, folder: &Memory) -> Result<()> {
+    let (bank, standby) = (&agent.world.bank, &agent.world.standby);
+    let base = follow(folder)?.base();
     let (since, has_traded) = (bank.ledger.now(), bank.ledger.counts().commits_sent() > 0);
     // Their pauses overlap, so the two cuts mostly have the same state.
-    let take = |base| download(replication.backup_round(base));
-    let (round, full) = match tokio::join!(take(follower.base()), take(Base::default())) {
+    let take = |base| download(running.replication.backup_round(base));
+    let (round, full) = match tokio::join!(take(base), take(Base::default())) {
         (Ok(round), full) => (round, full.ok()),
         (Err(error), _) => {
             agent.event(format_args!("no round: {error}"));
             return Ok(());
         }
     };
-    follower.store(&mut &round[..])?;
-    follower.prune(&"all:3s".parse().map_err(anyhow::Error::msg)?)?;
-    let mut joined = Vec::new();
-    Whole::choose(Box::new(folder.clone()), Vec::new(), None, &mut |_, one| damage.push(one))?
-        .read()
-        .read_to_end(&mut joined)?;
-    ensure!(damage.is_empty(), "the directory is damaged: {damage:?}");
-    let messages = restored_messages(agent, &joined)?;
-    counts.lock().promoted += 1;
-    if agent.plan.has_bank && has_traded && bank.is_open() {
+    let (summary, joined) = store_and_join(folder, &round)?;
+    let (messages, parts) = (restored_messages(agent, &joined)?, Parts::of(&joined)?);
+    let is_whole = summary.gaps.is_empty();
+    let mut counts = standby.counts.lock();
+    counts.promoted += 1;
+    counts.partial += u64::from(!is_whole);
+    counts.after_kill += u64::from(standby.has_missed_kill.swap(false, Ordering::Relaxed));
+    counts.after_recovery += u64::from(summary.manifest.origin.is_some_and(|origin| origin.generation > 0));
+    let is_trimmed =
+        |(group, index): &(GroupId, u64)| running.store.read_blob(*group, *index).is_ok_and(has_empty_slot);
+    counts.trimmed += u64::from(parts.blobs.iter().any(is_trimmed));
+    if is_whole && agent.plan.has_bank && has_traded && bank.is_open() {
         bank.ledger.audit(since, &messages).map_err(anyhow::Error::msg)?;
-        counts.lock().audited += 1;
+        counts.audited += 1;
     }
     let Some(full) = full else { return Ok(()) };
-    let ((marks, state), (full_marks, full_state)) = (states(&joined)?, states(&full)?);
-    if marks == full_marks && marks[0] != Mark::default() {
-        ensure!(state == full_state, "its state differs from that of a full backup");
-        let mut plain = Vec::new();
-        let other = Memory::default();
-        Follower::open(Box::new(other.clone()), Packing::new(false, Vec::new())?, &mut |_| {})?
-            .store(&mut &full[..])?;
-        Whole::choose(Box::new(other), Vec::new(), None, &mut |_, _| {})?.read().read_to_end(&mut plain)?;
-        ensure!(messages == restored_messages(agent, &plain)?, "its messages differ from those of a full backup");
-        counts.lock().compared += 1;
+    let (full_summary, full) = store_and_join(&Memory::default(), &full)?;
+    let full_parts = Parts::of(&full)?;
+    if is_whole && full_summary.gaps.is_empty() && parts.is_of_moment_of(&full_parts) {
+        ensure!(parts.states == full_parts.states, "its state differs from that of a full backup");
+        ensure!(messages == restored_messages(agent, &full)?, "its messages differ from those of a full backup");
+        counts.compared += 1;
     }
     Ok(())
 }
 
-/// Returns the marks of an archive, and its segments. Blobs may differ in the dead records that were trimmed.
-fn states(archive: &[u8]) -> Result<(Vec<Mark>, Vec<Item>)> {
-    let (mut reader, mut items) = (Reader::open(archive)?, Vec::new());
-    while let Some(item) = reader.next_item()? {
-        items.extend(Some(item).filter(|item| matches!(item, Item::Segment(..) | Item::End)));
+fn follow(folder: &Memory) -> Result<Follower> {
+    let (packing, mut damage) = (Packing::new(false, Vec::new())?, Vec::new());
+    let follower =
+        Follower::open(Box::new(folder.clone()), packing, "all:3s".parse().ok(), &mut |one| damage.push(one))?;
+    ensure!(damage.is_empty(), "the directory is damaged: {damage:?}");
+    Ok(follower)
+}
+
+/// Stores a round, deletes the old ones, and returns the archive that the directory gives for it.
+fn store_and_join(folder: &Memory, mut round: &[u8]) -> Result<(Summary, Vec<u8>)> {
+    let mut follower = follow(folder)?;
+    let summary = follower.store(&mut round)?.summary;
+    follower.prune(u64::MAX)?;
+    let choice = Choice { at_ms: Some(u64::MAX), accepts_partial: !summary.gaps.is_empty() };
+    let chosen = Chosen::choose(Box::new(folder.clone()), Vec::new(), choice, &mut |_, _| {})?;
+    ensure!(chosen.summary().number == summary.number && chosen.damage().is_empty(), "it is damaged");
+    let mut joined = Vec::new();
+    chosen.read().read_to_end(&mut joined)?;
+    Ok((summary, joined))
+}
+
+fn has_empty_slot(blob: Option<Bytes>) -> bool {
+    let blob = blob.and_then(|bytes| Blob::from_bytes(bytes).ok()).unwrap_or_default();
+    (0..blob.slot_count()).any(|slot| blob.kept_record(slot).is_none())
+}
+
+impl Parts {
+    fn of(archive: &[u8]) -> Result<Parts> {
+        let (mut reader, mut group) = (Reader::open(archive)?, GroupId::META);
+        let mut parts = Parts { manifest: reader.manifest().clone(), states: Vec::new(), blobs: Vec::new() };
+        while let Some(item) = reader.next_item()? {
+            group.0 += u32::from(item == Item::End);
+            match item {
+                Item::Blob(index, _) => parts.blobs.push((group, index)),
+                other => parts.states.push(other),
+            }
+        }
+        Ok(parts)
     }
-    let Origin { marks, .. } = reader.manifest().origin.clone().unwrap_or_default();
-    Ok((marks, items))
+
+    fn is_of_moment_of(&self, other: &Parts) -> bool {
+        let (Some(own), Some(other)) = (&self.manifest.origin, &other.manifest.origin) else { return false };
+        own.marks == other.marks && own.marks[0] != Mark::default()
+    }
 }

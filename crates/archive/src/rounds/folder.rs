@@ -60,7 +60,14 @@ pub struct Memory(Arc<Mutex<BTreeMap<String, Bytes>>>);
 
 impl Folder for Directory {
     fn names(&self) -> io::Result<Vec<String>> {
-        fs::read_dir(&self.0)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+        let mut names = Vec::new();
+        for entry in fs::read_dir(&self.0)? {
+            let entry = entry?;
+            if !entry.file_type()?.is_dir() {
+                names.push(entry.file_name().to_string_lossy().into_owned());
+            }
+        }
+        Ok(names)
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
@@ -71,18 +78,18 @@ impl Folder for Directory {
         let partial = self.0.join(PARTIAL);
         let mut file =
             BufWriter::new(File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial)?);
-        if let Err(error) = fill(&mut file) {
+        let written = fill(&mut file).and_then(|()| Ok(file.flush()?));
+        if let Err(error) = written.and_then(|()| Ok(file.get_ref().sync_all()?)) {
             // The disk may be full. If this fails too, the next file takes its place.
             fs::remove_file(partial).ok();
             return Err(error);
         }
-        file.flush()?;
-        file.get_ref().sync_all()?;
         Ok(fs::rename(partial, self.0.join(name))?)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
         fs::remove_file(self.0.join(name))
+            .map_err(|error| io::Error::new(error.kind(), format!("cannot delete {name}: {error}")))
     }
 
     fn sync(&self) -> io::Result<()> {

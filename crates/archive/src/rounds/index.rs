@@ -8,7 +8,7 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 
-use super::{Error, Folder};
+use super::{Error, Folder, Gap, Keep, Summary};
 use crate::{
     Chain, INDEX, Manifest, Origin, Reader, Runs,
     origin::of_groups,
@@ -49,13 +49,19 @@ pub(super) struct Round {
     pub recipients: u64,
     /// The sum of the ids of the lists that it needs, by which those of another directory are noticed.
     pub lists_sum: u64,
+    /// The follower's rule, which a later one takes over unless it is given another.
+    pub keep: Keep,
     pub groups: Vec<Group>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Group {
-    /// The round that has its state.
-    pub state_in: u64,
+    /// The round that has its state; `None` if it has been left out since the last full copy.
+    pub state_in: Option<u64>,
+    /// The time of the last cut in which it took part.
+    pub time_ms: u64,
+    /// The number of live blobs that no file has.
+    pub lacking: u64,
     pub state: Check,
     pub live: Runs,
     /// The rounds that have its live blobs.
@@ -105,7 +111,8 @@ impl Name {
     fn parse(text: &str) -> Option<Name> {
         let (stem, ending) = text.split_once('.')?;
         let (number, group) = stem.split_once('-').unwrap_or((stem, "0"));
-        let (number, group) = (number.parse().ok().filter(|number| *number < 1 << 62)?, group.parse().ok()?);
+        let (number, group) =
+            (number.parse().ok().filter(|number| (1..1 << 62).contains(number))?, group.parse().ok()?);
         let kind = match ending.split('.').next()? {
             "round" => Kind::Round,
             "list" => Kind::List,
@@ -152,13 +159,14 @@ impl Round {
         let mut out = Vec::new();
         let suffix = (0..).zip(SUFFIXES).find_map(|(at, suffix)| (suffix == self.suffix).then_some(at));
         put_numbers([self.number, suffix.expect("it is one of them"), self.recipients, self.lists_sum], &mut out);
+        self.keep.encode(&mut out);
         put_list(&self.groups, &mut out, |group, out| {
-            put_numbers([group.state_in], out);
+            put_numbers([group.state_in.unwrap_or(0), group.time_ms, group.lacking], out);
             group.state.encode(out);
             group.live.encode(out);
             group.blobs_in.encode(out);
         });
-        plain_file(&Manifest { origin: Some(self.origin.clone()), ..self.manifest.clone() }, &out)
+        plain_file(&self.summary().manifest, &out)
     }
 
     pub(super) fn read(folder: &dyn Folder, own: u64) -> Result<Round, Error> {
@@ -168,9 +176,16 @@ impl Round {
                 suffix: SUFFIXES.get(usize::try_from(number(bytes)?).ok()?)?,
                 recipients: number(bytes)?,
                 lists_sum: number(bytes)?,
+                keep: Keep::decode(bytes)?,
                 groups: of_groups(bytes, |bytes| {
-                    let (state_in, state) = (number(bytes)?, Check::decode(bytes)?);
-                    Some(Group { state_in, state, live: Runs::decode(bytes)?, blobs_in: Runs::decode(bytes)? })
+                    Some(Group {
+                        state_in: Some(number(bytes)?).filter(|round| *round > 0),
+                        time_ms: number(bytes)?,
+                        lacking: number(bytes)?,
+                        state: Check::decode(bytes)?,
+                        live: Runs::decode(bytes)?,
+                        blobs_in: Runs::decode(bytes)?,
+                    })
                 })?,
                 origin: manifest.origin.take()?,
                 manifest,
@@ -178,6 +193,27 @@ impl Round {
             let counts = [length_of(&round.groups), length_of(&round.origin.marks)];
             (counts == [u64::from(round.manifest.shards) + 1; 2]).then_some(round)
         })
+    }
+
+    pub(super) fn summary(&self) -> Summary {
+        let manifest = Manifest { origin: Some(self.origin.clone()), ..self.manifest.clone() };
+        Summary { number: self.number, manifest, gaps: self.gaps() }
+    }
+
+    pub(super) fn gaps(&self) -> Vec<Gap> {
+        let mut gaps = Vec::new();
+        for (at, group) in (0..).zip(&self.groups) {
+            if group.state_in.is_none() {
+                gaps.push(Gap::Absent(at));
+            } else if self.manifest.left_out.contains(&at) {
+                let age_s = self.manifest.time_ms.saturating_sub(group.time_ms).div_ceil(1000);
+                gaps.push(Gap::Older { group: at, age_s });
+            }
+            if group.lacking > 0 {
+                gaps.push(Gap::Bodies(at));
+            }
+        }
+        gaps
     }
 
     pub(super) fn group(&self, group: u32) -> Option<&Group> {
@@ -188,14 +224,14 @@ impl Round {
         match kind {
             Kind::Round => number == self.number,
             Kind::List => self.groups.iter().any(|group| group.blobs_in.contains(number)),
-            Kind::State(group) => self.group(group).is_some_and(|group| group.state_in == number),
+            Kind::State(group) => self.group(group).is_some_and(|group| group.state_in == Some(number)),
             Kind::Blobs(group) => self.group(group).is_some_and(|group| group.blobs_in.contains(number)),
         }
     }
 
     /// Returns the files that it needs besides its own, as far as these lists name them.
     pub(super) fn files(&self, lists: &Lists) -> BTreeMap<Name, Check> {
-        let states = (0..).zip(&self.groups).map(|(at, group)| (Name(group.state_in, Kind::State(at)), group.state));
+        let states = (0..).zip(&self.groups).filter_map(|(at, group)| Some((group.state_file(at)?, group.state)));
         let others = lists.iter().flat_map(|(number, list)| {
             let blobs = (0..).zip(&list.groups).map(|(at, blobs)| (Name(*number, Kind::Blobs(at)), blobs.check));
             blobs.chain([(Name(*number, Kind::List), list.check)])
@@ -206,6 +242,13 @@ impl Round {
     pub(super) fn sum_of(&self, lists: &Lists) -> u64 {
         let needed = lists.iter().filter(|(number, _)| self.needs(Name(**number, Kind::List)));
         needed.fold(0, |sum, (_, list)| sum.wrapping_add(list.id))
+    }
+}
+
+impl Group {
+    /// Returns the file with the state of this group, whose number is `at`.
+    pub(super) fn state_file(&self, at: u32) -> Option<Name> {
+        Some(Name(self.state_in?, Kind::State(at)))
     }
 }
 
@@ -272,6 +315,7 @@ fn read_plain<T>(
     match read {
         Ok(((INDEX, _, mut payload), manifest)) => decode(manifest, &mut payload).ok_or(Error::Damaged(name)),
         Err(error @ crate::Error::Version(_)) => Err(error.into()),
+        Err(crate::Error::Io(error)) => Err(Error::Unreadable(name, error)),
         _ => Err(Error::Damaged(name)),
     }
 }

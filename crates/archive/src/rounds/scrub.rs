@@ -31,8 +31,8 @@ impl Scrub {
             match self.file.read(&mut buffer) {
                 Ok(0) if self.found == self.wanted => return Ok(true),
                 Ok(count @ 1..) if self.found.bytes < self.wanted.bytes => self.found.add(&buffer[..count]),
-                // A bad sector is damage too.
-                _ => return Err(Error::Damaged(self.name.clone())),
+                Ok(_) => return Err(Error::Damaged(self.name.clone())),
+                Err(error) => return Err(Error::Unreadable(self.name.clone(), error)),
             }
         }
         Ok(false)

@@ -22,7 +22,10 @@ use replication::{
 use serde_json::json;
 use types::{Blob, GroupId, MessageRef};
 
-use super::source::{Keys, Rereadable};
+use super::{
+    promotion,
+    source::{Keys, Rereadable, is_directory},
+};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// The size of a request that has more than one message. Unit: bytes.
@@ -49,9 +52,12 @@ pub(crate) struct Args {
     /// Leave out the messages that this earlier backup or directory of the same cluster has, such as the one that was promoted
     #[arg(long, value_name = "BACKUP")]
     since: Option<PathBuf>,
-    /// The time of the round in --since, if it is not the last
+    /// The time of the round in --since, if it is not the one from which the cluster was promoted
     #[arg(long, value_name = "TIME", requires = "since", value_parser = parse_utc)]
     since_at: Option<u64>,
+    /// As --identity, for --since
+    #[arg(long, value_name = "FILE", requires = "since")]
+    since_identity: Vec<PathBuf>,
     #[command(flatten)]
     keys: Keys,
     #[command(flatten)]
@@ -76,6 +82,11 @@ struct Earlier {
 impl Args {
     pub(super) fn run(&self) -> Result<()> {
         let Args { file, queue: name, vhost, .. } = self;
+        // The last round changes, so a repeated command would add the messages of another.
+        ensure!(
+            self.keys.at.is_some() || !is_directory(file),
+            "name the time of a round with --at; `quorate ctl backup rounds` lists them"
+        );
         let client = Client::new(&self.target, TIMEOUT)?;
         let mut source = Rereadable::open(file, &self.keys)?;
         let mut contents = Contents::open(source.read(true)?)?;
@@ -93,8 +104,9 @@ impl Args {
         let path = format!("{}/{}", part(vhost), part(name));
         let (mut definition, mut bindings) = management::queue_definitions(&contents.metadata, &queue);
         let manifest = contents.manifest().clone();
+        let lost = contents.without_body().get(&queue.id).copied();
         drop(contents);
-        let earlier = self.earlier(&queue)?;
+        let earlier = self.earlier(&client, &queue)?;
         let mut blobs = Blobs::open(&mut source, &manifest, queue.group)?;
         let is_new = !exists(&client, &format!("queues/{path}"))?;
         if is_new {
@@ -114,15 +126,37 @@ impl Args {
         let bound = is_new.then(|| client.post_for("definitions", &json!({"bindings": bindings}))).transpose();
         let count = sent.context("not all messages are restored; fix the cause and repeat the command")?;
         println!("Messages sent to '{name}': {count}. It skips those of an earlier run, and its length limit applies.");
+        if let Some(lost) = lost {
+            println!("INCOMPLETE: messages whose bodies the round lacks: {lost}");
+        }
+        if manifest.left_out.contains(&queue.group.0) {
+            println!(
+                "INCOMPLETE: the round has older messages of the queue or none, since its Raft group is left out."
+            );
+        }
         println!("If they were purged or consumed since such a run, --again={} adds them once more.", run + 1);
         bound.map(drop).context("cannot restore all bindings")
     }
 
-    fn earlier(&self, queue: &metadata::Queue) -> Result<Earlier> {
+    fn earlier(&self, client: &Client, queue: &metadata::Queue) -> Result<Earlier> {
         let Some(path) = &self.since else { return Ok(Earlier::default()) };
-        let mut source = Rereadable::open_at(path, &self.keys, self.since_at)?;
-        let mut contents = Contents::open(source.read(true)?)?;
+        let promoted_ms =
+            (is_directory(path) && self.since_at.is_none()).then(|| promotion::time_ms(client)).transpose()?;
+        // What that round lacks is sent, so it need not be whole.
+        let keys = Keys {
+            identity: self.since_identity.clone(),
+            at: self.since_at.or(promoted_ms),
+            partial: promoted_ms.is_some(),
+        };
+        let cannot_read = || format!("cannot read --since {}, whose key belongs in --since-identity", path.display());
+        let mut source = Rereadable::open(path, &keys).context("cannot find the backup or round of --since")?;
+        let mut contents = Contents::open(source.read(true).with_context(cannot_read)?).with_context(cannot_read)?;
         let manifest = contents.manifest().clone();
+        ensure!(
+            promoted_ms.is_none_or(|time_ms| time_ms == manifest.time_ms),
+            "{} lacks the round from which the cluster was promoted: name that directory, or add --since-at",
+            path.display()
+        );
         let mut earlier = Earlier { id: manifest.id, messages: Vec::new() };
         let Some(queue) = contents.metadata.queue_by_id(queue.id).cloned() else { return Ok(earlier) };
         let (messages, _) = messages_of(&mut contents, &queue)?;
@@ -145,7 +179,7 @@ impl Args {
         ensure!(!queue.is_state(), "'{name}' is the state of MQTT, which only `quorate restore` brings back");
         ensure!(!queue.is_stream(), "'{name}' is a stream, which keeps its offsets only through `quorate restore`");
         ensure!(
-            !contents.manifest().left_out.contains(&queue.group.0),
+            self.keys.partial || !contents.manifest().left_out.contains(&queue.group.0),
             "the backup has left out the messages of '{name}', whose group was unavailable: use an earlier backup"
         );
         Ok(queue.clone())

@@ -13,7 +13,10 @@ use replication::restore::{self, Contents, Totals};
 use rustix::fs::{FlockOperation, flock};
 use storage::{LogStore, RocksStore, damage};
 
-use super::source::{self, Keys};
+use super::{
+    promotion,
+    source::{self, Keys},
+};
 use crate::{certificates::Certificates, config::Config, keys::Flags, server};
 
 const PARTIAL: &str = "restore.partial";
@@ -63,10 +66,12 @@ impl Restore {
     }
 
     fn restore(&self, config: &Config, cluster: &replication::Config) -> Result<()> {
-        let (mut source, dir) = (source::open(&self.file, &self.keys)?, &config.node.data_dir);
+        let (mut source, round) = source::open(&self.file, &self.keys)?;
+        let dir = &config.node.data_dir;
         let mut contents = Contents::<&mut dyn Read>::open(&mut source)?;
         let links = links::store::stop_all(&mut contents.metadata);
         management::forget_follower(&mut contents.metadata);
+        promotion::record(&mut contents.metadata, round.as_ref());
         crate::data_dir::act_as_owner(dir)?;
         let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));
         let folder = folder.with_context(|| format!("cannot create the data directory {}", dir.display()))?;

@@ -12,21 +12,29 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use archive::{
     packing::{Identity, Spool, unpack},
-    rounds::{Directory, Whole},
+    rounds::{Choice, Chosen},
 };
 use ctl::{
     key_files,
-    progress::{Progress, parse_utc, utc},
+    progress::{Progress, exact_utc, parse_utc},
 };
+
+use super::opener::Opener;
+
+/// Most rounds that are named when an older one is used.
+const PASSED_OVER_MAX: usize = 5;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Keys {
     /// File with a secret key of age that opens the backup, which must then be encrypted; may be repeated
     #[arg(long, value_name = "FILE")]
-    identity: Vec<PathBuf>,
+    pub identity: Vec<PathBuf>,
     /// In a directory of rounds, take the last one at or before this time, such as 2030-01-31T23:59:59Z
     #[arg(long, value_name = "TIME", value_parser = parse_utc)]
-    at: Option<u64>,
+    pub at: Option<u64>,
+    /// In a directory of rounds, also take one that is damaged, or that a Raft group has missed, and say what it lacks
+    #[arg(long)]
+    pub partial: bool,
 }
 
 /// A backup that can be read more than once.
@@ -38,7 +46,7 @@ pub(super) struct Rereadable {
 enum Stored {
     File(File),
     Pipe(Spool),
-    Round(Whole),
+    Round(Chosen),
 }
 
 /// A file that reports how far it is read.
@@ -50,30 +58,46 @@ struct Reporting {
     progress: Option<Progress>,
 }
 
-/// Returns the archive, to be read once.
-pub(super) fn open(path: &Path, keys: &Keys) -> Result<Box<dyn Read>> {
-    let identities = key_files::read(&keys.identity)?;
+/// Returns the archive, to be read once, and the round that it is of.
+pub(super) fn open(path: &Path, keys: &Keys) -> Result<(Box<dyn Read>, Option<Chosen>)> {
     if is_directory(path) {
-        return Ok(choose(path, identities, keys.at)?.read());
+        let round = choose(path, keys)?;
+        return Ok((round.read(), Some(round)));
     }
-    Ok(unpack(Box::new(Reporting::new(open_file(path, keys.at)?)?), &identities)?)
+    let identities = key_files::read(&keys.identity)?;
+    Ok((unpack(Box::new(Reporting::new(open_file(path, keys)?)?), &identities)?, None))
 }
 
-fn is_directory(path: &Path) -> bool {
+/// Returns whether a path is taken for a directory of rounds.
+pub(super) fn is_directory(path: &Path) -> bool {
     path != Path::new("-") && path.is_dir()
 }
 
-fn choose(path: &Path, identities: Vec<Identity>, at_ms: Option<u64>) -> Result<Whole> {
-    let report =
-        &mut |number, damage| eprintln!("Warning: round {number} is not whole, so an older one is used: {damage}.");
-    let round = Whole::choose(Box::new(Directory(path.to_owned())), identities, at_ms, report);
+fn choose(path: &Path, keys: &Keys) -> Result<Chosen> {
+    let (choice, mut passed_over) = (Choice { at_ms: keys.at, accepts_partial: keys.partial }, 0);
+    let report = &mut |number, why| {
+        passed_over += 1;
+        if passed_over <= PASSED_OVER_MAX {
+            eprintln!("Warning: round {number} is not whole, so an older one is used: {why}.");
+        }
+    };
+    let round = Chosen::choose(Box::new(Opener::start(path)), key_files::read(&keys.identity)?, choice, report);
     let round = round.with_context(|| format!("cannot use {}", path.display()))?;
-    eprintln!("Using round {} of {} in {}.", round.number(), utc(round.manifest().time_ms), path.display());
+    let summary = round.summary();
+    eprintln!("Using round {} of {} in {}.", summary.number, exact_utc(summary.manifest.time_ms), path.display());
+    if passed_over > 0 && !keys.partial {
+        eprintln!("Later rounds that are not whole: {passed_over}. --partial takes what the last of them has.");
+    }
+    let gaps = summary.gaps.iter().map(ToString::to_string);
+    for lack in gaps.chain(round.damage().iter().map(ToString::to_string)) {
+        eprintln!("Warning: the round is partial: {lack}.");
+    }
     Ok(round)
 }
 
-fn open_file(path: &Path, at_ms: Option<u64>) -> Result<File> {
-    ensure!(at_ms.is_none(), "a time needs a directory of rounds, and {} is none", path.display());
+fn open_file(path: &Path, keys: &Keys) -> Result<File> {
+    ensure!(keys.at.is_none(), "a time needs a directory of rounds, and {} is none", path.display());
+    ensure!(!keys.partial, "--partial needs a directory of rounds, and {} is none", path.display());
     let file = if path == Path::new("-") {
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
@@ -85,16 +109,11 @@ fn open_file(path: &Path, at_ms: Option<u64>) -> Result<File> {
 impl Rereadable {
     /// Opens a file or a round, or reads a pipe to its end.
     pub(super) fn open(path: &Path, keys: &Keys) -> Result<Self> {
-        Self::open_at(path, keys, keys.at)
-    }
-
-    /// Does the same for another time than that in `keys`.
-    pub(super) fn open_at(path: &Path, keys: &Keys, at_ms: Option<u64>) -> Result<Self> {
-        let identities = key_files::read(&keys.identity)?;
         if is_directory(path) {
-            return Ok(Rereadable { stored: Stored::Round(choose(path, identities, at_ms)?), identities: Vec::new() });
+            return Ok(Rereadable { stored: Stored::Round(choose(path, keys)?), identities: Vec::new() });
         }
-        let file = open_file(path, at_ms)?;
+        let identities = key_files::read(&keys.identity)?;
+        let file = open_file(path, keys)?;
         if file.metadata()?.is_file() {
             return Ok(Rereadable { stored: Stored::File(file), identities });
         }

@@ -22,6 +22,7 @@ use replication_core::{
 use storage::{Checkpoint, Completion, InstalledSnapshot, LogStore};
 use types::{GroupId, NodeId, Timestamp};
 
+pub(super) use self::contents::drop_commands;
 pub use self::contents::{Contents, Part, Totals};
 use super::{
     founding::{Founding, FoundingError},

@@ -4,6 +4,7 @@
 
 mod leader;
 mod pages;
+mod recent;
 mod round;
 
 use std::{
@@ -57,13 +58,24 @@ enum Source {
     Absent(u32),
 }
 
+/// What a cut may do without.
+#[derive(Clone, Copy, Debug)]
+enum Scope<'a> {
+    /// Nothing.
+    Whole,
+    /// The shard groups without a majority.
+    Available,
+    /// What the reader has, and the shard groups that cannot take part at once.
+    Round(&'a Base),
+}
+
 impl Replication {
     /// Takes a cut of all replicated groups. It has every change that was confirmed before the call.
     ///
     /// # Errors
     /// When a group has no leader that can take part, in several attempts.
     pub fn backup(&self) -> BoxFuture<Result<Backup, BackupError>> {
-        self.take_backup(false)
+        self.take_backup(Scope::Whole)
     }
 
     /// Does as [`Replication::backup`], but leaves out the shard groups that have no majority. The manifest names them.
@@ -71,25 +83,25 @@ impl Replication {
     /// # Errors
     /// When another group has no leader that can take part, in several attempts.
     pub fn backup_of_available(&self) -> BoxFuture<Result<Backup, BackupError>> {
-        self.take_backup(true)
+        self.take_backup(Scope::Available)
     }
 
-    fn take_backup(&self, may_leave_out: bool) -> BoxFuture<Result<Backup, BackupError>> {
+    fn take_backup(&self, scope: Scope<'static>) -> BoxFuture<Result<Backup, BackupError>> {
         let this = self.clone();
         Box::pin(async move {
             let [earlier @ .., last] = PAUSES_MS;
             for pause_ms_max in earlier {
-                match this.cut(pause_ms_max, may_leave_out, None).await {
+                match this.cut(pause_ms_max, scope).await {
                     Ok(backup) => return Ok(backup),
                     Err(error) => tracing::info!(%error, "cannot take the cut of a backup, trying again"),
                 }
                 sleep(RETRY_DELAY).await;
             }
-            this.cut(last, may_leave_out, None).await
+            this.cut(last, scope).await
         })
     }
 
-    fn source_of(&self, group: GroupId, may_leave_out: bool) -> Result<Source, BackupError> {
+    fn source_of(&self, group: GroupId, scope: Scope<'_>) -> Result<Source, BackupError> {
         if self.0.is_empty(group) && group != GroupId::META && !self.is_available(group) {
             return Ok(Source::Absent(group.0));
         }
@@ -97,32 +109,30 @@ impl Replication {
         if let Some(leader) = self.leader(group).filter(|node| self.is_node_up(*node) && !is_lost) {
             return Ok(Source::Leader(leader));
         }
-        let advice = match group {
-            GroupId::META => NO_MAJORITY_ADVICE,
-            _ if is_lost && may_leave_out => return Ok(Source::Absent(group.0)),
+        let advice = match scope {
+            _ if group == GroupId::META => NO_MAJORITY_ADVICE,
+            Scope::Round(_) => return Ok(Source::Absent(group.0)),
+            Scope::Available if is_lost => return Ok(Source::Absent(group.0)),
             _ if is_lost => "start its nodes, or leave its messages out with --skip-unavailable",
             _ => "try again in a moment",
         };
         Err(BackupError(format!("group {group} has no leader: {advice}")))
     }
 
-    /// With a base, the cut is that of a round.
-    async fn cut(&self, pause_ms_max: u64, may_leave_out: bool, base: Option<&Base>) -> Result<Backup, BackupError> {
+    async fn cut(&self, pause_ms_max: u64, scope: Scope<'_>) -> Result<Backup, BackupError> {
         let (inner, id) = (&self.0, rand::random::<u64>() | 1);
-        let (mut sources, mut led) = (VecDeque::new(), BTreeMap::<NodeId, Vec<u32>>::new());
         let shards = inner.host.shard_count();
-        let mut left_out = Vec::new();
+        let mut led = BTreeMap::<NodeId, Vec<u32>>::new();
         for group in 0..=shards {
-            let source = self.source_of(GroupId(group), may_leave_out)?;
-            match source {
-                Source::Leader(leader) => led.entry(leader).or_default().push(group),
-                Source::Absent(_) => left_out.push(group),
+            if let Source::Leader(leader) = self.source_of(GroupId(group), scope)? {
+                led.entry(leader).or_default().push(group);
             }
-            sources.push_back(source);
         }
+        let led = inner.reach_leaders(id, led, scope).await?;
         let (_keep_alive, ended) = oneshot::channel();
         let keeping = keep_alive(Arc::clone(inner), id, led.keys().copied().collect(), ended);
         telemetry::spawn(TaskKind::Background, "backup", keeping);
+        let base = if let Scope::Round(base) = scope { Some(base) } else { None };
         let ask_all = |step, limit| {
             let base = base.filter(|_| step == Step::Pause).map(Base::encode).unwrap_or_default();
             try_join_all(led.iter().map(move |(node, groups)| {
@@ -133,20 +143,24 @@ impl Replication {
                 )
             }))
         };
-        // This opens the connections, and finds nodes that cannot take part, before any group waits.
-        ask_all(Step::KeepAlive, KEEP_ALIVE_INTERVAL).await?;
         ask_all(Step::Pause, Duration::from_millis(pause_ms_max) + RETRY_DELAY).await?;
         let time_ms = inner.host.clock.now().0;
         let cuts = ask_all(Step::Cut, ANSWER_TIMEOUT).await?;
         if cuts.iter().any(|cut| cut.shards > shards) {
             return Err(BackupError("a group was added meanwhile".to_owned()));
         }
-        left_out.retain(|group| is_needed(*group, &cuts));
-        if let Some(group) = left_out.first().filter(|_| !may_leave_out) {
+        let source_of = |group| {
+            let has_taken_part = !cuts.iter().any(|cut| cut.left_out.contains(&group));
+            let leader = led.iter().find(|(_, groups)| has_taken_part && groups.contains(&group));
+            leader.map_or(Source::Absent(group), |(node, _)| Source::Leader(*node))
+        };
+        let is_left_out = |group: &u32| matches!(source_of(*group), Source::Absent(_)) && is_needed(*group, &cuts);
+        let left_out = Vec::from_iter((0..=shards).filter(is_left_out));
+        if let (Some(group), Scope::Whole) = (left_out.first(), scope) {
             return Err(BackupError(format!("group {group} has no leader")));
         }
-        let manifest = Manifest {
-            origin: base.map(|_| round::origin(inner, shards, &cuts)).transpose()?,
+        let mut manifest = Manifest {
+            origin: None,
             left_out,
             id,
             time_ms,
@@ -155,7 +169,8 @@ impl Replication {
             pause_us: cuts.iter().map(|cut| cut.pause_us).max().unwrap_or(0),
             cluster_name: inner.host.config.cluster_name.clone(),
         };
-        Ok(Backup { replication: self.clone(), manifest, sources, _keep_alive })
+        manifest.origin = base.map(|base| round::origin(inner, base, &manifest, &cuts)).transpose()?;
+        Ok(Backup { replication: self.clone(), manifest, sources: (0..=shards).map(source_of).collect(), _keep_alive })
     }
 }
 
@@ -175,7 +190,10 @@ impl Backup {
             Some(Source::Leader(node)) => node,
             Some(Source::Absent(group)) => {
                 self.sources.pop_front();
-                return Ok(Some(pages::without_state(self.manifest.id, group)));
+                let Manifest { id, origin, left_out, .. } = &self.manifest;
+                let write =
+                    if origin.is_some() && left_out.contains(&group) { pages::only_end } else { pages::without_state };
+                return Ok(Some(write(*id, group)));
             }
         };
         let mut pages = Vec::new();
@@ -196,6 +214,27 @@ impl Backup {
 impl Inner {
     fn is_empty(&self, group: GroupId) -> bool {
         self.host.meta.read().queue_count_in_group(group) == 0
+    }
+
+    /// Opens the connections, and finds nodes that cannot take part, before any group waits. Returns the others, each with
+    /// the groups that it leads.
+    async fn reach_leaders(
+        &self,
+        id: u64,
+        led: BTreeMap<NodeId, Vec<u32>>,
+        scope: Scope<'_>,
+    ) -> Result<BTreeMap<NodeId, Vec<u32>>, BackupError> {
+        let reach = |(node, groups): (NodeId, Vec<u32>)| async move {
+            match self.ask_backup(node, request(id, Step::KeepAlive), KEEP_ALIVE_INTERVAL).await {
+                Ok(_) => Ok(Some((node, groups))),
+                Err(error) if matches!(scope, Scope::Round(_)) && !groups.contains(&GroupId::META.0) => {
+                    tracing::info!(%error, ?groups, "a round of backups leaves groups out");
+                    Ok(None)
+                }
+                Err(error) => Err(error),
+            }
+        };
+        Ok(try_join_all(led.into_iter().map(reach)).await?.into_iter().flatten().collect())
     }
 
     async fn ask_backup(

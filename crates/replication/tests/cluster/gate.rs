@@ -8,7 +8,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::{
-    Change, Checkpoint, Completion, Error, GroupState, InstalledSnapshot, LogRecord, LogStore,
+    BlobView, Change, Checkpoint, Completion, Error, GroupState, InstalledSnapshot, LogRecord, LogStore,
     sim::{BlobDamage, SimStore, SyncMode},
 };
 use types::GroupId;
@@ -145,6 +145,10 @@ impl LogStore for Gate {
 
     fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
         self.store.read_blob(group, index)
+    }
+
+    fn view_blobs(&self) -> Option<BlobView> {
+        self.store.view_blobs()
     }
 
     fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {

@@ -20,6 +20,7 @@ mod quorum;
 mod recorder;
 mod repair;
 mod requests;
+mod rounds;
 mod snapshots;
 mod stalls;
 mod streams;

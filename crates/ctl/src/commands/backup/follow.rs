@@ -10,8 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, Result, bail};
-use archive::rounds::{self, Directory, Follower, Keep, Stored};
+use anyhow::{Context, Result, bail, ensure};
+use archive::rounds::{self, Directory, Follower, Keep, Stored, Summary};
 use rustix::fs::{FlockOperation, flock};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -20,7 +20,7 @@ use super::Packing;
 use crate::{
     bytes,
     client::{Client, Error},
-    progress::{size, utc},
+    progress::{exact_utc, size},
     terminal::complain,
 };
 
@@ -29,6 +29,10 @@ pub(super) const FOLLOWER: &str = "quorate/backup/follower";
 const BACK_OFF_MAX: Duration = Duration::from_secs(60);
 /// The silence after which a line counts as dead. A node may take two minutes for the cut.
 const SILENCE_MAX: Duration = Duration::from_secs(180);
+/// A partial round with a longer pause has waited for a slow group. Unit: microseconds.
+const FUTILE_PAUSE_US: u64 = 100_000;
+/// A node whose clock is further ahead is warned of. Unit: milliseconds.
+const CLOCK_AHEAD_MS_MAX: u64 = 60_000;
 const CHUNK_BYTES: usize = 128 * 1024;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -38,10 +42,10 @@ pub(crate) struct Follow {
     /// The time from one round to the next
     #[arg(long, default_value = "10s", value_name = "TIME", value_parser = rounds::duration_ms)]
     every: u64,
-    /// The rounds that stay, as pairs of a step and an age: by default all for an hour, and one of each hour for a day
-    #[arg(long, default_value = "all:1h,1h:1d", value_name = "RULE")]
-    keep: Keep,
-    /// Store one round and exit
+    /// The rounds that stay, as pairs of a step and an age: at first all:1h,1h:1d, which is all for an hour and one of each hour for a day, and later the rule that was last given
+    #[arg(long, value_name = "RULE")]
+    keep: Option<Keep>,
+    /// Store one round and exit; fail if it is partial
     #[arg(long)]
     once: bool,
     /// Most bytes per second, before compression; 0 for no limit
@@ -67,17 +71,27 @@ impl Follow {
         let cannot_use = || format!("cannot keep rounds in {}", self.directory.display());
         let _lock = lock(&self.directory).with_context(cannot_use)?;
         let folder = Box::new(Directory(self.directory.clone()));
-        let mut follower = Follower::open(folder, packing, &mut report_damage).with_context(cannot_use)?;
+        let mut follower =
+            Follower::open(folder, packing, self.keep.clone(), &mut report_damage).with_context(cannot_use)?;
         let (every, mut failures, mut has_worked) = (Duration::from_millis(self.every), 0, false);
         loop {
             let begin = Instant::now();
             let wait = match self.round(client, &mut follower) {
-                result if self.once => return result,
-                Ok(()) => {
+                Ok(Summary { gaps, .. }) if self.once => {
+                    ensure!(gaps.is_empty(), "the round is partial: repeat the command");
+                    return Ok(());
+                }
+                Ok(Summary { gaps, manifest, .. }) if !gaps.is_empty() && manifest.pause_us > FUTILE_PAUSE_US => {
+                    (failures, has_worked) = (failures + 1, true);
+                    back_off(every, failures)
+                }
+                Ok(_) => {
                     (failures, has_worked) = (0, true);
                     every.saturating_sub(begin.elapsed())
                 }
+                Err(error) if self.once => return Err(error),
                 Err(error) if !has_worked && error.downcast_ref().is_some_and(is_of_settings) => return Err(error),
+                Err(error) if matches!(error.downcast_ref(), Some(rounds::Error::OtherFollower)) => return Err(error),
                 Err(error) => {
                     failures += 1;
                     let wait = back_off(every, failures);
@@ -89,29 +103,60 @@ impl Follow {
         }
     }
 
-    fn round(&self, client: &Client, follower: &mut Follower) -> Result<()> {
+    fn round(&self, client: &Client, follower: &mut Follower) -> Result<Summary> {
+        // Before the round too, since a full disk would otherwise stay full.
+        follower.prune(now_ms()).context("cannot delete old rounds")?;
         follower.scrub(&mut report_damage).context("cannot check the stored files")?;
+        let stored = match self.fetch(client, follower) {
+            Err(error) if matches!(error.downcast_ref(), Some(rounds::Error::Incomplete(_))) => {
+                complain(&format!("Warning: {error:#}. Fetching a full copy."));
+                self.fetch(client, follower)?
+            }
+            stored => stored?,
+        };
+        report_stored(&stored);
+        follower.prune(now_ms()).context("cannot delete old rounds")?;
+        // The alert goes on while rounds are partial.
+        if stored.summary.gaps.is_empty() {
+            let told = client.put(&format!("{FOLLOWER}?time_ms={}", stored.summary.manifest.time_ms), &json!({}));
+            told.context("the round is stored, but the cluster does not know that")?;
+        }
+        Ok(stored.summary)
+    }
+
+    fn fetch(&self, client: &Client, follower: &mut Follower) -> Result<Stored> {
         let (path, base) = (format!("quorate/backup/round?rate={}", self.rate), follower.base().encode().to_vec());
         let mut download = match Download::start(client, path, base, Duration::from_secs(self.timeout.into())) {
             Err(Error::NotFound(_)) => bail!("the node's version has no rounds: upgrade it"),
             download => download?,
         };
-        let Stored { number, manifest, blob_bytes, bytes, is_of_other_cluster, .. } =
-            follower.store(&mut download).context("the round is not stored")?;
-        if is_of_other_cluster {
-            complain("Warning: this is another cluster than before. The last round of the earlier one stays.");
-        }
-        complain(&format!(
-            "Stored round {number} of {}: {} of messages, {} of state. Queues were paused for {} ms.",
-            utc(manifest.time_ms),
-            size(blob_bytes),
-            size(bytes - blob_bytes),
-            manifest.pause_us.div_ceil(1000),
-        ));
-        follower.prune(&self.keep).context("cannot delete old rounds")?;
-        let told = client.put(&format!("{FOLLOWER}?time_ms={}", manifest.time_ms), &json!({}));
-        told.context("the round is stored, but the cluster does not know that")
+        follower.store(&mut download).context("the round is not stored")
     }
+}
+
+fn report_stored(Stored { summary, blob_bytes, bytes, is_of_other_cluster, .. }: &Stored) {
+    let Summary { number, manifest, gaps, .. } = summary;
+    complain(&format!(
+        "Stored round {number} of {}: {} of messages, {} of state. Queues were paused for {} ms.",
+        exact_utc(manifest.time_ms),
+        size(*blob_bytes),
+        size(bytes - blob_bytes),
+        manifest.pause_us.div_ceil(1000),
+    ));
+    for gap in gaps {
+        complain(&format!("Warning: round {number} is partial: {gap}."));
+    }
+    if *is_of_other_cluster {
+        complain("Warning: this is another cluster than before. The last round of the earlier one stays.");
+    }
+    if manifest.time_ms > now_ms() + CLOCK_AHEAD_MS_MAX {
+        complain("Warning: the node's clock is ahead of this machine's, so --at may miss the round: check NTP.");
+    }
+}
+
+/// Returns the time of this machine. Unit: milliseconds since 1970.
+fn now_ms() -> u64 {
+    u64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000).unwrap_or(0)
 }
 
 /// Returns what the cluster knows of its follower's last round, if it has a follower and the user may see that.
@@ -126,14 +171,17 @@ pub(in crate::commands) fn stored_round(client: &Client) -> Result<Option<Value>
 pub(super) fn list(directory: &Path) -> Result<String> {
     let rounds = rounds::list(&Directory(directory.to_owned()));
     let rounds = rounds.with_context(|| format!("cannot read {}", directory.display()))?;
-    let now = OffsetDateTime::now_utc().unix_timestamp();
-    let rows = rounds.into_iter().map(|(number, manifest)| match manifest {
-        Ok(manifest) => {
-            format!("{number}\t{}\t{}\n", utc(manifest.time_ms), now - (manifest.time_ms / 1000).cast_signed())
+    let row = |(number, summary): (u64, Result<Summary, rounds::Error>)| match summary {
+        Ok(Summary { manifest, gaps, .. }) => {
+            let age_s = now_ms().cast_signed().saturating_sub_unsigned(manifest.time_ms) / 1000;
+            let id = manifest.origin.iter().flat_map(|origin| &origin.cluster_id);
+            let cluster = String::from_iter(id.take(4).map(|byte| format!("{byte:02x}")));
+            let gaps = Vec::from_iter(gaps.iter().map(ToString::to_string)).join("; ");
+            format!("{number}\t{}\t{age_s}\t{cluster}\t{gaps}\n", exact_utc(manifest.time_ms))
         }
-        Err(error) => format!("{number}\t{error}\t\n"),
-    });
-    Ok(format!("round\ttime\tage_seconds\n{}", String::from_iter(rows)))
+        Err(error) => format!("{number}\t\t\t\t{error}\n"),
+    };
+    Ok(format!("round\ttime\tage_seconds\tcluster\tlacks\n{}", String::from_iter(rounds.into_iter().map(row))))
 }
 
 fn report_damage(error: rounds::Error) {
@@ -152,9 +200,12 @@ fn back_off(every: Duration, failures: u32) -> Duration {
 fn lock(directory: &Path) -> Result<File> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let folder = File::open(directory)?;
-    // Some file systems have no locks.
-    if flock(&folder, FlockOperation::NonBlockingLockExclusive) == Err(rustix::io::Errno::WOULDBLOCK) {
-        bail!("another follower writes there: stop it first");
+    match flock(&folder, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => {}
+        Err(rustix::io::Errno::WOULDBLOCK) => return Err(rounds::Error::OtherFollower.into()),
+        Err(error) => {
+            complain(&format!("Warning: the directory cannot be locked ({error}): run only one follower in it."));
+        }
     }
     Ok(folder)
 }

@@ -22,6 +22,8 @@ use crate::cluster::added;
 
 /// Key of the positions that the peers have reported.
 pub(crate) const PEER_POSITIONS: &str = "peer-positions";
+/// Key of the ids of the last rounds of backups that were cut.
+pub(crate) const ROUNDS: &str = "backup-rounds";
 
 impl Founding {
     /// Prepares this node's answer about the restore with this label. Returns whether the node has yet to
@@ -72,6 +74,8 @@ impl Founding {
         }
         // They may be of a moment after the peers' own snapshots.
         store.write_node_value(PEER_POSITIONS, Bytes::new())?;
+        // This copy may be later than a round, and the copies of some group earlier.
+        store.write_node_value(ROUNDS, Bytes::new())?;
         store.write_node_value(RESTORED, best.encode_to_vec().into())?;
         tracing::warn!(label = best.label, "each group continues from the latest of the restored volumes");
         Ok(())

@@ -1,14 +1,20 @@
 //! Decodes the groups of an archive, and checks that each has the messages that its state refers to.
 
-use std::{collections::BTreeSet, io::Read};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::Read,
+};
 
 use archive::{Item, Manifest, Reader};
 use capabilities::{Capability, Level};
-use queue::{At, Chunk, Outcome};
+use queue::{At, Chunk, Command, Outcome};
 use replication_core::queues::settings::{create_command, restart_commands};
-use types::{Blob, GroupId, Timestamp};
+use types::{Blob, GroupId, QueueId, Timestamp};
 
 use super::Error;
+
+/// The number of generations by which a promotion goes on. Each forced recovery of the old site after the round takes one.
+const PROMOTION_STEP: u64 = 8;
 
 /// An archive whose shard groups are yet to be read.
 #[derive(Debug)]
@@ -16,6 +22,7 @@ pub struct Contents<R> {
     reader: Reader<R>,
     /// The metadata at the cut.
     pub metadata: metadata::Machine,
+    without_body: BTreeMap<QueueId, u64>,
 }
 
 /// A part of a shard group. Its blobs come before its state, and other groups may come in between.
@@ -63,12 +70,17 @@ impl<R: Read> Contents<R> {
         if !Level::OWN.includes(metadata.level_in_use()) {
             return Err(unreadable(GroupId::META, "it uses unknown features"));
         }
-        Ok(Contents { reader, metadata })
+        Ok(Contents { reader, metadata, without_body: BTreeMap::new() })
     }
 
     /// Returns the archive's description.
     pub fn manifest(&self) -> &Manifest {
         self.reader.manifest()
+    }
+
+    /// Returns the number of messages that each queue has lost so far, because a partial round lacks their bodies.
+    pub fn without_body(&self) -> &BTreeMap<QueueId, u64> {
+        &self.without_body
     }
 
     /// Returns whether the old cluster has given out numbers that the archive lacks, and that must not come again.
@@ -78,8 +90,11 @@ impl<R: Read> Contents<R> {
 
     /// Returns the generation of the restored cluster.
     pub(super) fn generation(&self) -> u64 {
-        let of_rounds = self.manifest().origin.as_ref().map_or(0, |origin| origin.generation);
-        self.metadata.cluster().generation.max(of_rounds).saturating_add(self.begins_generation().into())
+        let own = self.metadata.cluster().generation;
+        match &self.manifest().origin {
+            Some(origin) => own.max(origin.generation).saturating_add(PROMOTION_STEP),
+            None => own.saturating_add(self.begins_generation().into()),
+        }
     }
 
     /// Reads the rest of the archive. Only its success shows that the parts are whole.
@@ -96,14 +111,19 @@ impl<R: Read> Contents<R> {
         let mut waiting = Vec::new();
         let last = self.manifest().shards;
         for group in (1..=last).map(GroupId) {
-            let queues = self.read_shard(group, now, take)?;
+            let (queues, lacking) = self.read_shard(group, now, take)?;
             committed.extend(queues.known_commits());
-            waiting.push((group, queues));
+            waiting.push((group, queues, lacking));
             // A later group may have the decision of a prepared transaction.
-            let is_ready = |(_, queues): &mut (_, queue::Machine)| group.0 == last || queues.prepared().is_empty();
-            for (group, mut queues) in waiting.extract_if(.., is_ready) {
+            let is_ready =
+                |(_, queues, _): &mut (_, queue::Machine, _)| group.0 == last || queues.prepared().is_empty();
+            for (group, mut queues, lacking) in waiting.extract_if(.., is_ready) {
                 queues.end_transactions(|id| committed.contains(&id));
                 queues.leave_cluster(now);
+                if !lacking.is_empty() {
+                    let drops = drop_commands(&queues, &lacking, &mut self.without_body);
+                    apply(&mut queues, drops, now);
+                }
                 totals.messages += queues.live_messages();
                 totals.overdue += queues.overdue_messages();
                 take(group, Part::State(Box::new(queues)))?;
@@ -112,22 +132,32 @@ impl<R: Read> Contents<R> {
         Ok(Totals { bytes: self.reader.position(), ..totals })
     }
 
-    /// Passes on the blobs of the next group, and returns its state.
+    /// Passes on the blobs of the next group, and returns its state with the entries whose blobs a partial round lacks.
     fn read_shard(
         &mut self,
         group: GroupId,
         now: Timestamp,
         take: &mut dyn FnMut(GroupId, Part) -> Result<(), Error>,
-    ) -> Result<queue::Machine, Error> {
+    ) -> Result<(queue::Machine, BTreeSet<u64>), Error> {
         let (mut segments, mut item) = (Vec::new(), self.reader.next_item()?);
         while let Some(Item::Segment(key, segment)) = item {
             segments.push((key, segment));
             item = self.reader.next_item()?;
         }
-        let mut queues = queue::Machine::restore(segments).map_err(|why| unreadable(group, why))?;
+        let (is_round, is_left_out) = (self.manifest().origin.is_some(), self.manifest().left_out.contains(&group.0));
+        let mut queues = if is_left_out && segments.is_empty() {
+            queue::Machine::new()
+        } else {
+            queue::Machine::restore(segments).map_err(|why| unreadable(group, why))?
+        };
+        let mut lacking = BTreeSet::new();
         for wanted in queues.live_indexes() {
             let blob = match item {
                 Some(Item::Blob(index, blob)) if index == wanted => Blob::from_bytes(blob).ok(),
+                _ if is_round => {
+                    lacking.insert(wanted);
+                    continue;
+                }
                 _ => None,
             };
             let blob = blob.ok_or_else(|| unreadable(group, format!("the messages of entry {wanted} are missing")))?;
@@ -138,16 +168,15 @@ impl<R: Read> Contents<R> {
             return Err(unreadable(group, "it has an unknown layout"));
         }
         queues.end_move(|queue| self.metadata.queue_by_id(queue).is_some_and(|queue| queue.group == group));
-        if self.manifest().left_out.contains(&group.0) {
+        if is_left_out {
             // The other groups remember the numbers that its queues had reached.
             let commands = restart_commands(&self.metadata, group, self.generation(), now);
-            let at = At { index: queues.next_index(), proposed_at: now };
-            queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
+            apply(&mut queues, commands, now);
         }
-        if self.manifest().origin.is_some() {
+        if is_round {
             self.skip_offsets(group, &mut queues);
         }
-        Ok(queues)
+        Ok((queues, lacking))
     }
 
     /// Moves the streams beyond the offsets that the old site gave out after the round (ADR 0080).
@@ -157,10 +186,31 @@ impl<R: Read> Contents<R> {
         let is_new = |queue: &&metadata::Queue| queue.is_stream() && queues.stream_state(queue.id).is_none();
         let new = self.metadata.queues_in_group(group).filter(is_new);
         commands.extend(new.map(|stream| create_command(&self.metadata, stream.id)));
-        let at = At { index: queues.next_index(), proposed_at: queues.time() };
-        queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
+        let time = queues.time();
+        apply(queues, commands, time);
         queues.skip_offsets(self.generation());
     }
+}
+
+/// Returns the commands that drop the messages of these entries, and counts those by queue.
+pub(in crate::cluster) fn drop_commands(
+    queues: &queue::Machine,
+    entries: &BTreeSet<u64>,
+    counts: &mut BTreeMap<QueueId, u64>,
+) -> Vec<Command> {
+    let mut lost = BTreeMap::<QueueId, BTreeSet<u64>>::new();
+    queues.for_each_reference_by_queue(|queue, reference| {
+        if entries.contains(&reference.index) {
+            lost.entry(queue).or_default().insert(reference.index);
+            *counts.entry(queue).or_default() += u64::from(reference.count);
+        }
+    });
+    lost.into_iter().map(|(queue, entries)| Command::DropLost { queue, entries: Vec::from_iter(entries) }).collect()
+}
+
+fn apply(queues: &mut queue::Machine, commands: Vec<Command>, proposed_at: Timestamp) {
+    let at = At { index: queues.next_index(), proposed_at };
+    queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
 }
 
 pub(super) fn unreadable(group: GroupId, why: impl ToString) -> Error {

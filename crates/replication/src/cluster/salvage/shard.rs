@@ -1,6 +1,6 @@
 //! Rebuilds the queues of one shard group from a log that may have gaps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use queue::{At, Chunk, Command, Outcome, QueueConfig};
 use replication_core::queues::{
@@ -8,9 +8,10 @@ use replication_core::queues::{
     shard::decode,
     trim::LiveSlots,
 };
-use types::{Blob, GroupId, QueueId, Timestamp};
+use types::{Blob, GroupId, Timestamp};
 
 use super::{Report, Source};
+use crate::cluster::restore::drop_commands;
 
 /// The state of a shard group, as far as the store has it.
 pub(super) struct Shard {
@@ -83,17 +84,9 @@ impl Shard {
         self.apply(self.next_entry(), commands);
         // A restored cluster gives out those ids again.
         let forgotten = self.queues.ended().filter(|queue| *queue >= metadata.next_queue_id()).collect();
-        let unreadable = self.unreadable(source);
-        let mut lost = BTreeMap::<QueueId, BTreeSet<u64>>::new();
-        self.queues.for_each_reference_by_queue(|queue, reference| {
-            if unreadable.contains(&reference.index) {
-                lost.entry(queue).or_default().insert(reference.index);
-                *report.without_body.entry(queue).or_default() += u64::from(reference.count);
-            }
-        });
-        let drops =
-            lost.into_iter().map(|(queue, entries)| Command::DropLost { queue, entries: Vec::from_iter(entries) });
-        self.apply(self.next_entry(), drops.chain([Command::Forget { queues: forgotten }]).collect());
+        let mut commands = drop_commands(&self.queues, &self.unreadable(source), &mut report.without_body);
+        commands.push(Command::Forget { queues: forgotten });
+        self.apply(self.next_entry(), commands);
     }
 
     /// Returns the entries of which a record is needed and cannot be read.

@@ -31,7 +31,10 @@ use tokio::{
 };
 use types::GroupId;
 
-use super::pages::{Pages, Unreadable};
+use super::{
+    pages::{Pages, Unreadable},
+    recent::Recent,
+};
 use crate::node::Inner;
 
 const BACKUPS_MAX: usize = 4;
@@ -50,6 +53,7 @@ pub(in crate::node) struct Tasks {
     by_id: Mutex<BTreeMap<u64, mpsc::Sender<(Step, Asker)>>>,
     /// The time of the last round that a follower has stored.
     pub(super) stored_ms: AtomicU64,
+    recent: Recent,
 }
 
 struct Task {
@@ -66,14 +70,35 @@ struct Paused<M: Machine> {
     pause: Option<Pause>,
 }
 
+/// The times at which a round goes on without the shard groups that are not ready. They leave room to ask for the cut.
+#[derive(Clone, Copy)]
+struct Patience {
+    idle_at: Instant,
+    written_at: Instant,
+}
+
 /// Answers the node that directs a backup.
 pub(in crate::node) async fn answer(inner: Arc<Inner>, request: BackupRequest) -> Bytes {
     let id = request.id;
     if request.stored_ms > 0 {
         inner.backups.stored_ms.store(request.stored_ms, Ordering::Relaxed);
     }
-    let reply = pass_on(inner, request).await.unwrap_or_else(|error| BackupReply { error, ..BackupReply::default() });
+    let reply = match request.step() {
+        Step::NoteRound | Step::RecallRound => answer_of_round(inner, request).await,
+        _ => pass_on(inner, request).await,
+    };
+    let reply = reply.unwrap_or_else(|error| BackupReply { error, ..BackupReply::default() });
     BackupReply { id, ..reply }.encode_to_vec().into()
+}
+
+async fn answer_of_round(inner: Arc<Inner>, request: BackupRequest) -> Reply {
+    let store = Arc::clone(&inner.host.store);
+    let is_noted = blocking::read(store.is_in_memory(), move || match request.step() {
+        Step::NoteRound => inner.backups.recent.note(&*store, request.base_id, request.id).map(|()| true),
+        _ => Recent::has(&*store, request.id),
+    });
+    let is_noted = is_noted.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+    is_noted.then(BackupReply::default).ok_or_else(|| "it does not know that round".to_owned())
 }
 
 async fn pass_on(inner: Arc<Inner>, request: BackupRequest) -> Reply {
@@ -115,6 +140,7 @@ impl Task {
 
     async fn serve(&mut self, request: &BackupRequest) -> Result<(), String> {
         let mut groups = self.cut(request).await?;
+        let mut repair_limit = REPAIR_TIMEOUT;
         while let Some(mut pages) = groups.pop_front() {
             self.expect(Step::Read).await?;
             let page = loop {
@@ -122,7 +148,14 @@ impl Task {
                 (page, pages) = self.blocking(move || (pages.next_page(), pages)).await?;
                 match page {
                     Ok(page) => break page,
-                    Err(unreadable) => pages.repaired = Some(self.repaired(unreadable).await?),
+                    Err(unreadable) => match self.repaired(unreadable, repair_limit).await {
+                        // An empty blob tells the reader of a round what it lacks. It asks again with the next.
+                        Err(_) if !request.base.is_empty() => {
+                            pages.repaired = Some(Bytes::new());
+                            repair_limit = Duration::ZERO;
+                        }
+                        blob => pages.repaired = Some(blob?),
+                    },
                 }
             };
             if !page.ends_group {
@@ -134,9 +167,13 @@ impl Task {
     }
 
     /// Returns the bodies of an entry once they are repaired, if none of its messages was consumed since the cut.
-    async fn repaired(&self, Unreadable { group, index, references }: Unreadable) -> Result<Bytes, String> {
+    async fn repaired(
+        &self,
+        Unreadable { group, index, references }: Unreadable,
+        limit: Duration,
+    ) -> Result<Bytes, String> {
         let shard = self.inner.host.shards.read().get(&group).cloned().ok_or(NOT_LEADER)?;
-        let body = shard.bodies.read_repaired(index, REPAIR_TIMEOUT).await;
+        let body = shard.bodies.read_repaired(index, limit).await;
         let is_unchanged = Some(shard.machine.lock().queues().reference_count(index)) == references;
         let lacks = format!("its store lacks the messages of entry {index} of group {group}");
         match body {
@@ -152,7 +189,9 @@ impl Task {
         let base = Some(request.base.clone()).filter(|base| !base.is_empty());
         let base = base.map(|base| Base::decode(base).ok_or("it cannot read what the follower has")).transpose()?;
         let (begin, inner, id) = (Instant::now(), Arc::clone(&self.inner), self.id);
-        let paused = timeout_at(begin + Duration::from_millis(request.pause_ms_max), self.pause(&request.groups));
+        let limit = Duration::from_millis(request.pause_ms_max);
+        let patience = base.is_some().then(|| Patience::within(begin, limit));
+        let paused = timeout_at(begin + limit, self.pause(&request.groups, patience));
         let (mut meta, mut shards) = paused.await.map_err(|_| "its groups did not finish their writes in time")??;
         let view = inner.host.store.view_blobs().ok_or("its store cannot be backed up")?;
         let (mut groups, mut blobs) = (VecDeque::new(), 0);
@@ -188,7 +227,9 @@ impl Task {
         if of_meta.contains(&false) || of_shards.contains(&false) {
             return Err(NOT_LEADER.to_owned());
         }
+        let is_left_out = |group: &u32| marks.iter().all(|mark| mark.group != *group);
         self.reply(Ok(BackupReply {
+            left_out: request.groups.iter().copied().filter(is_left_out).collect(),
             blobs,
             pause_us,
             empty_groups,
@@ -201,30 +242,48 @@ impl Task {
         Ok(groups)
     }
 
-    /// Pauses the groups, and returns when those of all other nodes are paused too.
+    /// Pauses the groups, and returns when those of all other nodes are paused too. With `patience` it returns only the
+    /// shard groups that were ready in time.
     async fn pause(
         &mut self,
         groups: &[u32],
+        patience: Option<Patience>,
     ) -> Result<(Option<Paused<MetaMachine>>, Vec<Paused<ShardMachine>>), String> {
         let (mut meta, mut shards) = (None, Vec::new());
         for group in groups.iter().copied().map(GroupId) {
             match group {
                 GroupId::META => meta = Some(Paused::new(self.inner.host.meta_group.get())?),
-                group => shards.push(Paused::new(self.inner.host.shards.read().get(&group))?),
+                group => match Paused::new(self.inner.host.shards.read().get(&group)) {
+                    Err(_) if patience.is_some() => {}
+                    shard => shards.push(shard?),
+                },
             }
         }
         if let Some(meta) = &mut meta {
             meta.idle().await?;
         }
-        for shard in &mut shards {
-            shard.idle().await?;
+        if let Some(Patience { idle_at, written_at }) = patience {
+            // A group that has not become idle has no term.
+            join_all(shards.iter_mut().map(|shard| timeout_at(idle_at, shard.idle()))).await;
+            shards.retain(|shard| shard.term.is_some());
+            if !shards.is_empty() && !matches!(timeout_at(written_at, self.written()).await, Ok(Ok(()))) {
+                shards.clear();
+            }
+        } else {
+            for shard in &mut shards {
+                shard.idle().await?;
+            }
+            self.written().await.map_err(|error| error.to_string())?;
         }
-        // The followers alone may have committed an entry that this node has yet to write.
-        let (sender, written) = oneshot::channel();
-        self.inner.host.store.barrier(Box::new(move |result| drop(sender.send(result))));
-        written.await.unwrap_or(Err(storage::Error::Closed)).map_err(|error| error.to_string())?;
         self.reply(Ok(BackupReply::default()));
         self.expect(Step::Cut).await.map(|()| (meta, shards))
+    }
+
+    /// Waits for the disk. The followers alone may have committed an entry that this node has yet to write.
+    async fn written(&self) -> Result<(), storage::Error> {
+        let (sender, written) = oneshot::channel();
+        self.inner.host.store.barrier(Box::new(move |result| drop(sender.send(result))));
+        written.await.unwrap_or(Err(storage::Error::Closed))
     }
 
     async fn expect(&mut self, wanted: Step) -> Result<(), String> {
@@ -253,6 +312,12 @@ impl Task {
 fn is_held(base: Option<&Base>, BackupMark { group, term, next_index }: BackupMark) -> bool {
     let held = base.and_then(|base| base.of_group(group));
     held.is_some_and(|(mark, wanted)| mark == Mark { term, next_index } && wanted.is_empty())
+}
+
+impl Patience {
+    fn within(begin: Instant, limit: Duration) -> Self {
+        Patience { idle_at: begin + limit * 3 / 5, written_at: begin + limit * 4 / 5 }
+    }
 }
 
 impl<M: Machine> Paused<M> {

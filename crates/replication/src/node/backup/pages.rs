@@ -5,8 +5,9 @@ use std::vec;
 use archive::{Base, GroupWriter, Runs};
 use bytes::{Bytes, BytesMut};
 use proto::generated::peer::BackupReply;
+use replication_core::queues::trim::LiveSlots;
 use storage::BlobView;
-use types::GroupId;
+use types::{Blob, GroupId};
 
 /// A page ends with the frame that brings it to this size. Unit: bytes.
 const PAGE_BYTES: usize = 512 * 1024;
@@ -31,6 +32,8 @@ pub(super) struct Pages {
     queues: Option<queue::Machine>,
     segments: vec::IntoIter<(u64, Bytes)>,
     indexes: vec::IntoIter<u64>,
+    /// For a round: the live slots of each of those entries. The replicas trim their blobs only some seconds later.
+    slots: vec::IntoIter<LiveSlots>,
     /// For a round: the reader has the live blobs below this index, except for these.
     held: Option<(u64, Runs)>,
     /// For a round, until it is written: the indexes of all live blobs.
@@ -52,6 +55,7 @@ impl Pages {
             queues: None,
             segments,
             indexes,
+            slots: vec::IntoIter::default(),
             held: None,
             live: None,
             view,
@@ -84,6 +88,7 @@ impl Pages {
             if let Some((next_index, wanted)) = self.held.take() {
                 self.live = Some(indexes.iter().copied().collect());
                 indexes.retain(|index| *index >= next_index || wanted.contains(*index));
+                self.slots = LiveSlots::find(&queues, indexes.iter().copied()).0.into_iter();
             }
             (self.segments, self.indexes) = (queues.snapshot().into_iter(), indexes.into_iter());
         }
@@ -104,7 +109,12 @@ impl Pages {
                 self.writer.live(&live, &mut out);
             } else if let Some(&index) = self.indexes.as_slice().first() {
                 match self.repaired.take().or_else(|| (self.view)(group, index).ok().flatten()) {
-                    Some(blob) => self.writer.blob(index, &blob, &mut out),
+                    Some(blob) => {
+                        let trimmed =
+                            self.slots.next().and_then(|live| live.trim(&Blob::from_bytes(blob.clone()).ok()?));
+                        let blob: &Bytes = trimmed.as_ref().map_or(&blob, Blob::as_bytes);
+                        self.writer.blob(index, blob, &mut out);
+                    }
                     None if !out.is_empty() => break,
                     None => {
                         let references = self.counts.as_ref().and_then(|counts| counts.get(index));
@@ -119,6 +129,13 @@ impl Pages {
         }
         Ok(out.freeze())
     }
+}
+
+/// Returns all frames of a group that a round leaves out.
+pub(super) fn only_end(id: u64, group: u32) -> Bytes {
+    let mut out = BytesMut::new();
+    GroupWriter::new(id, group).end(&mut out);
+    out.freeze()
 }
 
 /// Returns all frames of a shard group that has never had a queue.

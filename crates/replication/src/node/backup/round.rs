@@ -1,40 +1,47 @@
 //! Rounds: backups that leave out what their reader has (ADR 0080).
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::{collections::BTreeSet, pin::Pin, sync::atomic::Ordering, time::Duration};
 
-use archive::{Base, Mark, Origin};
-use futures_util::future::join_all;
+use archive::{Base, Manifest, Mark, Origin};
+use futures_util::future::{join_all, select_ok};
 use metadata::Restart;
 use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
 use replication_core::api::BoxFuture;
 
-use super::{Backup, BackupError, PAUSES_MS, request};
+use super::{Backup, BackupError, PAUSES_MS, Scope, request};
 use crate::node::{Inner, Replication};
 
-/// The time for which a follower waits until the other nodes know of its round.
+/// The time for which a follower waits until all nodes know of its round.
 const TELL_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time for which it waits until one node recalls its last round. Giving up costs a full copy.
+const RECALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replication {
     /// Takes a cut as [`Replication::backup`] does, whose archive leaves out what `base` has. It has everything if `base`
     /// is of another history.
     ///
+    /// Rounds repeat, so longer pauses would stall the cluster. Shard groups that cannot take part within the shortest are
+    /// left out.
+    ///
     /// # Errors
-    /// When a group cannot take part within the shortest pause. Rounds repeat, so longer pauses would stall the cluster.
+    /// When the metadata cannot take part, or a leader fails during the cut.
     pub fn backup_round(&self, mut base: Base) -> BoxFuture<Result<Backup, BackupError>> {
         let this = self.clone();
         Box::pin(async move {
-            let generation = this.0.host.meta.read().cluster().generation;
-            if base.origin.cluster_id != this.0.identity.cluster_id || base.origin.generation != generation {
+            if !this.0.recalls(&base).await {
                 base = Base::default();
             }
-            let backup = this.cut(PAUSES_MS[0], false, Some(&base)).await?;
-            if base.origin.marks.is_empty()
-                || backup.manifest.origin.as_ref().is_some_and(|now| continues(now, &base.origin))
-            {
-                return Ok(backup);
+            let mut backup = this.cut(PAUSES_MS[0], Scope::Round(&base)).await?;
+            let is_continued = backup.manifest.origin.as_ref().is_some_and(|now| continues(now, &base.origin));
+            if !base.origin.marks.is_empty() && !is_continued {
+                drop(backup);
+                base = Base::default();
+                backup = this.cut(PAUSES_MS[0], Scope::Round(&base)).await?;
             }
-            drop(backup);
-            this.cut(PAUSES_MS[0], false, Some(&Base::default())).await
+            let note = BackupRequest { base_id: base.id, ..request(backup.manifest.id, Step::NoteRound) };
+            // One node that has noted it is enough, and without any the next round is a full copy.
+            join_all(this.0.ask_all_nodes(&note, TELL_TIMEOUT)).await;
+            Ok(backup)
         })
     }
 
@@ -42,10 +49,7 @@ impl Replication {
     pub fn note_stored_round(&self, stored_ms: u64) -> BoxFuture<()> {
         let inner = self.0.clone();
         Box::pin(async move {
-            inner.backups.stored_ms.store(stored_ms, Ordering::Relaxed);
-            let tell =
-                |node| inner.ask_backup(node, BackupRequest { stored_ms, ..request(0, Step::End) }, TELL_TIMEOUT);
-            join_all(inner.host.peers.nodes().into_iter().map(tell)).await;
+            join_all(inner.ask_all_nodes(&BackupRequest { stored_ms, ..request(0, Step::End) }, TELL_TIMEOUT)).await;
         })
     }
 
@@ -55,19 +59,47 @@ impl Replication {
     }
 }
 
-/// Collects the marks of a cut. A group that was absent keeps the default.
-pub(super) fn origin(inner: &Inner, shards: u32, cuts: &[BackupReply]) -> Result<Origin, BackupError> {
-    if cuts.iter().any(|cut| cut.marks.is_empty()) {
+impl Inner {
+    /// Returns whether an earlier round is of this cluster's history, as far as that shows before a cut.
+    async fn recalls(&self, base: &Base) -> bool {
+        let generation = self.host.meta.read().cluster().generation;
+        base.origin.cluster_id == self.identity.cluster_id
+            && base.origin.generation == generation
+            && select_ok(self.ask_all_nodes(&request(base.id, Step::RecallRound), RECALL_TIMEOUT)).await.is_ok()
+    }
+
+    /// Returns the answer of each node, this one included.
+    fn ask_all_nodes(
+        &self,
+        request: &BackupRequest,
+        limit: Duration,
+    ) -> Vec<Pin<Box<impl Future<Output = Result<BackupReply, BackupError>> + use<'_>>>> {
+        let nodes = BTreeSet::from_iter(self.host.peers.nodes().into_iter().chain([self.identity.node]));
+        nodes.into_iter().map(|node| Box::pin(self.ask_backup(node, request.clone(), limit))).collect()
+    }
+}
+
+/// Collects the marks of a cut. A group that is left out keeps its mark in the base, and one without queues has the default.
+pub(super) fn origin(
+    inner: &Inner,
+    base: &Base,
+    manifest: &Manifest,
+    cuts: &[BackupReply],
+) -> Result<Origin, BackupError> {
+    if cuts.iter().any(|cut| cut.marks.is_empty() && cut.left_out.is_empty()) {
         return Err(BackupError("the version of a node has no rounds; upgrade it".to_owned()));
     }
     let mark_of = |group| {
+        if manifest.left_out.contains(&group) {
+            return base.of_group(group).map_or_else(Mark::default, |(mark, _)| mark);
+        }
         let mark = cuts.iter().flat_map(|cut| &cut.marks).find(|mark| mark.group == group && mark.next_index > 0);
         mark.map_or_else(Mark::default, |mark| Mark { term: mark.term, next_index: mark.next_index })
     };
     Ok(Origin {
         cluster_id: inner.identity.cluster_id.to_vec(),
         generation: cuts.iter().map(|cut| cut.generation).max().unwrap_or(0),
-        marks: (0..=shards).map(mark_of).collect(),
+        marks: (0..=manifest.shards).map(mark_of).collect(),
     })
 }
 
