@@ -11,7 +11,9 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use broker_core::{ClientError, Fetched, LocalClient, Moved, QueueUse, Settlement};
 use bytes::Bytes;
+use metadata::Cluster;
 use origin::Stamped;
+use replication::OwnState;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use types::ShortStr;
@@ -279,7 +281,15 @@ async fn open(app: &App, caller: &Caller, peer: &Peer, vhost: &ShortStr) -> Resu
             "publishing and getting messages requires a user: log in with a name and a password, not with a token";
         return Err(Failure::bad_request(why));
     };
+    // The last round of a planned switch is taken of a drained cluster, and would lack what clients do after it.
+    if is_drained(app.broker.read_metadata().cluster()) {
+        return Err(Failure::unavailable("all nodes are drained, so the cluster takes no clients: undrain one"));
+    }
     app.broker.open_client_as(user, caller.identity.clone(), peer.address, vhost).await.map_err(failed)
+}
+
+fn is_drained(cluster: &Cluster) -> bool {
+    cluster.is_recorded() && !cluster.members.values().any(|member| OwnState::Member(member.state).serves_clients())
 }
 
 /// Refuses what AMQP refuses, as RabbitMQ does: with the reply code before the text.
