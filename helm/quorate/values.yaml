@@ -151,6 +151,8 @@ restore:
   volume: {}
   # For an encrypted backup: a Secret whose entry `identity` has the secret key. Only the init container mounts it.
   identitySecret: ""
+  # Further options of `quorate restore`, such as ["--at=2030-01-31T23:59:59Z", "--partial"] for rounds.
+  options: []
 
 # Requests and limits for each node. Publishers are blocked above 60 % of the memory limit. See docs/explanation/sizing.md.
 # A limit below one of these default requests lowers the request.

@@ -132,6 +132,9 @@ args:
   {{- if .Values.restore.identitySecret }}
   - --identity=/restore-identity/identity
   {{- end }}
+  {{- range .Values.restore.options }}
+  - {{ quote . }}
+  {{- end }}
 env: {{- include "quorate.env" . | nindent 2 }}
 {{- with .Values.extraEnvFrom }}
 envFrom: {{- toYaml . | nindent 2 }}
