@@ -5,18 +5,27 @@ mod arguments;
 mod audit;
 mod backup;
 mod bindings;
+mod clients;
 mod cluster;
+mod definitions;
 mod diagnosis;
 mod disks;
+mod exchanges;
+mod limits;
 mod links;
+mod lists;
 mod message_view;
 mod messages;
 mod migrate;
 mod moves;
 mod mqtt;
+mod parameters;
+mod permissions;
+mod policies;
 mod publish;
 mod queue_show;
 mod queue_type;
+mod queues;
 mod recovery;
 mod senders;
 mod state_queue;
@@ -25,6 +34,7 @@ mod streams;
 mod top;
 mod upgrade;
 mod users;
+mod vhosts;
 
 use std::{
     io::{self, IsTerminal as _},
@@ -33,6 +43,20 @@ use std::{
 
 use clap::Subcommand;
 
+use self::{
+    bindings::Bindings,
+    clients::{Channels, Connections, Consumers},
+    cluster::Cluster,
+    definitions::Definitions,
+    exchanges::Exchanges,
+    limits::Limits,
+    parameters::Parameters,
+    permissions::{Permissions, TopicPermissions},
+    policies::Policies,
+    queues::Queues,
+    users::Users,
+    vhosts::Vhosts,
+};
 use crate::{
     client::{Client, Error, TIMEOUT},
     hints, missing,
@@ -40,10 +64,6 @@ use crate::{
     target::{Target, UNKNOWN_CREDENTIALS},
     terminal,
     view::View,
-};
-use arguments::{
-    Bindings, Channels, Cluster, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions,
-    Policies, Queues, TopicPermissions, Users, Vhosts,
 };
 
 /// The exit code for arguments that do not go together: clap's own for arguments that do not exist.
@@ -67,13 +87,13 @@ pub struct Args {
 /// The commands, by the kind of object that they are about.
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Topic {
-    /// Shows the state of the node
+    /// Shows the state of the node, and the problems of the cluster
     Status,
     /// Lists the nodes of the cluster
     Nodes(View),
     /// Shows a live view of memory, disk, message rates and the busiest queues
     Top(top::Top),
-    /// Shows the members of the cluster; adds, removes and drains nodes; adds groups; balances the load
+    /// Shows the members of the cluster; adds, removes and drains nodes; adds Raft groups; balances the load
     #[command(subcommand)]
     Cluster(Cluster),
     /// Shows the versions of the nodes; holds and finishes an upgrade
@@ -292,7 +312,9 @@ mod tests {
             assert_eq!(parse(&format!("{list} list --vhost v")).vhost.as_deref(), Some("v"), "{list}");
         }
         let limit = parse("limits set-vhost v max-queues 5");
-        assert!(matches!(limit.topic, Topic::Limits(Limits::SetVhost { vhost, value: 5, .. }) if vhost == "v"));
+        assert!(
+            matches!(limit.topic, Topic::Limits(Limits::SetVhost { vhost, value: crate::units::Limit::Number(5), .. }) if vhost == "v")
+        );
     }
 
     #[test]

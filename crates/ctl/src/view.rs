@@ -1,9 +1,13 @@
 //! The options of all lists: a filter, an order and columns. On a terminal, a list also leaves out columns until it fits.
 
+mod condition;
+
 use std::{cmp::Ordering, collections::BTreeSet};
 
+use anyhow::{Result, ensure};
 use serde_json::Value;
 
+use self::condition::Condition;
 use crate::{
     hints::did_you_mean,
     output::{self, Column, Format, look_up, text},
@@ -36,7 +40,6 @@ const DISPENSABLE: [&str; 17] = [
     "recv_oct",
     "send_oct",
     "ack_required",
-    "head_message_age",
     "protocol",
     "node",
     "active",
@@ -45,12 +48,13 @@ const DISPENSABLE: [&str; 17] = [
     "messages_unconfirmed",
     "priority",
     "type",
+    "head_message_age",
 ];
 
 // The ids are their own, since some lists have an argument `filter`.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct View {
-    /// Only rows that contain this text, or for which COLUMN=VALUE, COLUMN>N or COLUMN<N holds; may be repeated
+    /// Only rows that contain this text, or that meet a condition such as state!=running, ready>=100 or oldest_s>1h; may be repeated
     #[arg(id = "view-filter", long = "filter", value_name = "TEXT")]
     filters: Vec<String>,
     /// Sort by this column: numbers from the largest, text from A to Z
@@ -65,30 +69,33 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// Formats a list whose default columns are `paths`.
-    pub(crate) fn show(&self, items: &[Value], paths: &[&str], format: Format) -> String {
-        let (shown, notes) = self.render(items, paths, format, terminal::width());
+    /// Formats a list whose default columns are `paths`. Fails for a filter that cannot be applied to it.
+    pub(crate) fn show(&self, items: &[Value], paths: &[&str], format: Format) -> Result<String> {
+        let (shown, notes) = self.render(items, paths, format, terminal::width())?;
         notes.iter().for_each(|note| terminal::complain(note));
-        shown
+        Ok(shown)
     }
 
     /// Returns the list, and the notes for standard error.
-    fn render(&self, items: &[Value], paths: &[&str], format: Format, width: Option<u16>) -> (String, Vec<String>) {
+    fn render(
+        &self,
+        items: &[Value],
+        paths: &[&str],
+        format: Format,
+        width: Option<u16>,
+    ) -> Result<(String, Vec<String>)> {
         let list = List { items, paths };
         let named = self.columns.iter().chain(&self.sort);
-        let mut notes: Vec<String> = named.filter_map(|name| list.warning(name)).collect();
+        let mut notes: Vec<String> =
+            named.filter_map(|name| Some(format!("Warning: {}", list.lack_of(name)?))).collect();
         let mut shown: Vec<&str> = self.columns.iter().map(|name| list.path(name)).collect();
         if shown.is_empty() {
             shown = paths.to_vec();
         }
-        let filters: Vec<_> = self.filters.iter().map(|filter| list.condition(filter).ok_or(filter)).collect();
-        let passes = |item: &&Value| {
-            filters.iter().all(|filter| match filter {
-                Ok((path, order, value)) => compare(look_up(item, path), value) == Some(*order),
-                Err(part) => paths.iter().chain(&shown).any(|path| text(look_up(item, path)).contains(*part)),
-            })
-        };
-        let mut rows: Vec<Value> = items.iter().filter(passes).cloned().collect();
+        let mut rows = items.to_vec();
+        for filter in &self.filters {
+            list.retain(&mut rows, filter, &shown)?;
+        }
         if rows.is_empty() && !items.is_empty() {
             notes.push(format!("Note: --filter matches none of the {} rows", items.len()));
         }
@@ -99,7 +106,7 @@ impl View {
             rows.reverse();
         }
         let Some(width) = width.filter(|_| format == Format::Table) else {
-            return (output::list(&rows, &output::columns(&shown), format), notes);
+            return Ok((output::list(&rows, &output::columns(&shown), format), notes));
         };
         if self.columns.is_empty() {
             let hidden = self.narrow(&list, &rows, &mut shown, width);
@@ -107,7 +114,7 @@ impl View {
                 notes.push(format!("Note: no room for {}; choose with --columns", hidden.join(", ")));
             }
         }
-        (output::table(&rows, &titled(&shown), Some(width)), notes)
+        Ok((output::table(&rows, &titled(&shown), Some(width)), notes))
     }
 
     /// Removes columns until the table fits: empty ones, the virtual host if all rows have the same, and then dispensable
@@ -154,25 +161,35 @@ impl<'a> List<'a> {
         self.paths.contains(&path) || self.items.iter().any(|item| item.pointer(&pointer).is_some())
     }
 
-    /// An unknown column is no error, since the API leaves out the fields that it has no value for.
-    fn warning(&self, name: &'a str) -> Option<String> {
+    /// Describes a column that no row has. It need not be a mistake, since the API leaves out the fields that have no value.
+    fn lack_of(&self, name: &'a str) -> Option<String> {
         if self.items.is_empty() || self.has(self.path(name)) {
             return None;
         }
         let fields = self.items.iter().filter_map(Value::as_object).flat_map(|item| item.keys().map(String::as_str));
         let known = Vec::from_iter(fields.collect::<BTreeSet<_>>());
         let meant = did_you_mean(name, known.iter().copied().chain(self.paths.iter().map(|path| title(path))));
-        Some(format!("Warning: no row has the column '{name}'{meant}. They have: {}", known.join(", ")))
+        Some(format!("no row has the column '{name}'{meant}. They have: {}", known.join(", ")))
     }
 
-    /// Reads `COLUMN=VALUE` and the like. A text such as `CN=alice` is none, because it names no column.
-    fn condition(&self, filter: &'a str) -> Option<(&'a str, Ordering, &'a str)> {
-        [('=', Ordering::Equal), ('>', Ordering::Greater), ('<', Ordering::Less)].into_iter().find_map(
-            |(sign, order)| {
-                let (name, value) = filter.split_once(sign)?;
-                Some((self.path(name.trim()), order, value.trim())).filter(|(path, ..)| self.has(path))
-            },
-        )
+    /// Keeps the rows that pass a filter. One such as `CN=alice` is a text, because it names no column.
+    fn retain(&self, rows: &mut Vec<Value>, filter: &'a str, shown: &[&str]) -> Result<()> {
+        let contains =
+            |item: &Value| self.paths.iter().chain(shown).any(|path| text(look_up(item, path)).contains(filter));
+        if let Some((name, sign, value)) = condition::split(filter) {
+            let path = self.path(name);
+            if self.has(path) {
+                let condition = Condition::new(path, sign, value, self.items)
+                    .map_err(|why| anyhow::anyhow!("--filter '{filter}': {why}"))?;
+                rows.retain(|row| condition.holds_for(row));
+                return Ok(());
+            }
+            if let Some(lack) = self.lack_of(name) {
+                ensure!(self.items.iter().any(contains), "--filter '{filter}': no row contains this text, and {lack}");
+            }
+        }
+        rows.retain(contains);
+        Ok(())
     }
 }
 
@@ -182,15 +199,6 @@ fn title(path: &str) -> &str {
 
 fn titled(paths: &[&str]) -> Vec<Column> {
     paths.iter().map(|path| Column { title: title(path).to_owned(), path: (*path).to_owned() }).collect()
-}
-
-/// Compares a cell with the value of a filter. Only numbers are greater or less, and they may be given as sizes.
-fn compare(cell: &Value, value: &str) -> Option<Ordering> {
-    let number = || value.parse().ok().or_else(|| Value::from(crate::units::limit(value).ok()?).as_f64());
-    match cell.as_f64() {
-        Some(cell) => cell.partial_cmp(&number()?),
-        None => (text(cell) == value).then_some(Ordering::Equal),
-    }
 }
 
 /// Numbers come first, from the largest, then text, and then empty cells.
@@ -216,8 +224,12 @@ mod tests {
     }
 
     fn render(line: &str, format: Format, width: Option<u16>) -> (String, Vec<String>) {
+        try_render(line, format, width).unwrap()
+    }
+
+    fn try_render(line: &str, format: Format, width: Option<u16>) -> Result<(String, Vec<String>)> {
         let items = [("CN=a", json!(9)), ("b", json!(null)), ("c", json!(10))].map(|(name, ready)| {
-            json!({"name": name, "messages_ready": ready, "members": ["node-1", "node-2", "node-3"], "memory": 2048})
+            json!({"name": name, "messages_ready": ready, "members": ["node-1", "node-2", "node-3"], "memory": 2048, "head_message_age": ready})
         });
         let view = Cli::parse_from(["list"].into_iter().chain(line.split_whitespace())).view;
         view.render(&items, &["name", "messages_ready", "policy", "members"], format, width)
@@ -229,6 +241,12 @@ mod tests {
             ("--sort ready", "c CN=a b"),
             ("--sort name --reverse", "c b CN=a"),
             ("--filter ready>9", "c"),
+            ("--filter ready>=9", "CN=a c"),
+            ("--filter ready<=9", "CN=a"),
+            ("--filter ready==10", "c"),
+            ("--filter ready!=9", "b c"),
+            ("--filter name!=b", "CN=a c"),
+            ("--filter oldest_s>9500ms --filter oldest_s<1h", "c"),
             ("--filter CN=a", "CN=a"),
             ("--filter memory=2KiB --filter messages_ready<10", "CN=a"),
         ] {
@@ -240,7 +258,23 @@ mod tests {
             );
         }
         assert!(render("--sort raedy", Format::Csv, None).1[0].contains("did you mean 'ready'"));
-        assert!(render("--filter raedy>1", Format::Csv, None).1[0].contains("none of the 3"));
+        assert!(render("--filter ready>10", Format::Csv, None).1[0].contains("none of the 3"));
+    }
+
+    #[test]
+    fn a_filter_that_is_not_understood_is_refused() {
+        for (filter, said) in [
+            ("raedy>1", "did you mean 'ready'"),
+            ("ready=>1", "use =, !="),
+            ("name~b", "use =, !="),
+            ("ready>1h", "a number"),
+            ("ready=many", "a number"),
+            ("oldest_s>1KB", "a time"),
+            ("name>5", "has no numbers"),
+        ] {
+            let error = try_render(&format!("--filter {filter}"), Format::Csv, None).unwrap_err().to_string();
+            assert!(error.contains(said), "{filter}: {error}");
+        }
     }
 
     #[test]

@@ -2,17 +2,36 @@
 
 use anyhow::{Context, Result, bail};
 use api_documents::Binding;
-use serde_json::json;
+use clap::Subcommand;
+use serde_json::{Value, json};
 
 use super::{
-    actions::{parsed, within},
-    arguments::{Bindings, VHOST},
+    arguments::{VHOST, parsed},
+    lists::within,
 };
 use crate::{
     client::{Client, part},
     missing,
     output::{Format, items},
+    view::View,
 };
+
+#[derive(Clone, Debug, Subcommand)]
+pub(crate) enum Bindings {
+    /// Lists bindings
+    List {
+        /// Only those in this virtual host
+        #[arg(long, short = 'p')]
+        vhost: Option<String>,
+        #[command(flatten)]
+        view: View,
+    },
+    /// Binds a queue or an exchange to an exchange
+    #[command(alias = "declare")]
+    Add(Ends),
+    /// Deletes a binding
+    Delete(Ends),
+}
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Ends {
@@ -38,10 +57,10 @@ pub(super) fn act(client: &Client, command: &Bindings, format: Format) -> Result
     match command {
         Bindings::List { vhost, view } => {
             let paths = ["vhost", "source", "destination_type", "destination", "routing_key", "arguments"];
-            return Ok(view.show(items(&client.get(&within("bindings", vhost.as_deref()))?), &paths, format));
+            return view.show(items(&client.get(&within("bindings", vhost.as_deref()))?), &paths, format);
         }
         Bindings::Add(ends) => {
-            let body = json!({"routing_key": ends.routing_key, "arguments": parsed("arguments", &ends.arguments)?});
+            let body = json!({"routing_key": ends.routing_key, "arguments": ends.arguments()?});
             client.post_for(&ends.path(), &body).map_err(|error| missing::among(client, error, &ends.objects()))?;
         }
         Bindings::Delete(ends) => ends.unbind(client)?,
@@ -55,6 +74,11 @@ pub(super) fn exchange_part(name: &str) -> String {
 }
 
 impl Ends {
+    /// Lists show no arguments as an empty cell.
+    fn arguments(&self) -> Result<Value> {
+        if self.arguments.is_empty() { Ok(json!({})) } else { parsed("arguments", &self.arguments) }
+    }
+
     fn path(&self) -> String {
         let kind = if self.to_exchange { 'e' } else { 'q' };
         format!("bindings/{}/e/{}/{kind}/{}", part(&self.vhost), exchange_part(&self.source), part(&self.destination))
@@ -70,7 +94,7 @@ impl Ends {
 
     fn unbind(&self, client: &Client) -> Result<()> {
         let Ends { source, destination, routing_key, .. } = self;
-        let arguments = parsed("arguments", &self.arguments)?;
+        let arguments = self.arguments()?;
         let between: Vec<Binding> =
             serde_json::from_value(client.get(&self.path())?).context("the answer is not a list of bindings")?;
         match between.iter().find(|binding| binding.routing_key == *routing_key && binding.arguments == arguments) {

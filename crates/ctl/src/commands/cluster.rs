@@ -1,9 +1,10 @@
 //! `quorate ctl cluster`: shows members and groups, adds and removes nodes, moves leaders.
 
 use anyhow::{Result, bail};
+use clap::Subcommand;
 use serde_json::{Value, json};
 
-use super::{arguments::Cluster, moves, recovery};
+use super::{moves, recovery};
 use crate::{
     client::{Client, part},
     output::{self, Format, columns, titled},
@@ -21,6 +22,65 @@ const NODE_COLUMNS: [(&str, &str); 7] = [
 ];
 const GROUP_COLUMNS: [(&str, &str); 4] =
     [("id", "group"), ("leader", "leader"), ("members", "replicas on"), ("wanted", "planned replicas on")];
+
+#[derive(Clone, Debug, Subcommand)]
+pub(crate) enum Cluster {
+    /// Shows nodes, Raft groups, and any membership change in progress
+    Status,
+    /// Shows the progress of a joining node, which was started with an empty data directory and cluster.seeds
+    Join {
+        /// The node's name
+        name: String,
+    },
+    /// Moves a node's replicas to other nodes, then removes it from the cluster
+    Decommission {
+        /// The node's name
+        name: String,
+        /// Remove the node even if that leaves Raft groups with too few replicas
+        #[arg(long)]
+        force: bool,
+    },
+    /// Removes a permanently lost node; its replicas are recreated on other nodes where possible
+    Forget {
+        /// The node's name
+        name: String,
+    },
+    /// Shows the Raft groups without a majority and what survives of them; when confirmed, restarts them from their best replicas
+    Recover(recovery::Options),
+    /// Prepares a node for maintenance: transfers leadership to other nodes and disconnects its clients
+    Drain {
+        /// The node's name
+        name: String,
+    },
+    /// Undoes drain, or cancels a decommission in progress
+    Undrain {
+        /// The node's name
+        name: String,
+    },
+    /// Spreads the leaders evenly over the nodes, and proposes moves of queues by their measured load
+    Rebalance {
+        /// Also order the moves that are shown
+        #[arg(long)]
+        apply: bool,
+    },
+    /// Lists the Raft groups that hold queues, with their load, or adds some
+    Shards {
+        /// Add Raft groups until there are this many of one size; they cannot be removed
+        count: Option<u32>,
+        /// Their size: 1, 3 (the default), 5 or 7
+        #[arg(long, value_name = "N", requires = "count")]
+        replicas: Option<u32>,
+    },
+    /// Lists the queues that are moving to another Raft group
+    Moves,
+    /// Makes a node the leader of a Raft group
+    TransferLeader {
+        /// The number of the Raft group
+        group: u32,
+        /// The node's name
+        name: String,
+    },
+}
 
 /// Carries out one command through the API; returns the text to print.
 pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<String> {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     client::{Client, Error},
@@ -42,6 +42,24 @@ const SECTIONS: [(&str, &str); 16] = [
          connected_at,client_properties.product,client_properties.version",
     ),
     ("events", "quorate/events?limit=1000"),
+];
+
+/// The kinds of events that are about the nodes themselves. Any other can repeat what a client has sent.
+const KINDS_OF_NODES: [&str; 4] = ["node", "cluster", "alarm", "leaders"];
+/// The fields that a report keeps of those others.
+const NAMING_FIELDS: [&str; 12] = [
+    "action",
+    "outcome",
+    "user",
+    "token",
+    "remote",
+    "protocol",
+    "mechanism",
+    "vhost",
+    "queue",
+    "tenant",
+    "group_id",
+    "node",
 ];
 
 #[derive(Clone, Debug, clap::Args)]
@@ -86,6 +104,9 @@ pub(super) fn report(client: &Client, wanted: &Report) -> Result<String> {
             }
         };
     }
+    if let Some(Value::Array(events)) = report.pointer_mut("/events/events") {
+        events.iter_mut().for_each(remove_input);
+    }
     let text = format!("{report:#}\n");
     let file =
         wanted.file.clone().unwrap_or_else(|| format!("quorate-report-{}.json", time.replace([':', '-'], "")).into());
@@ -94,4 +115,40 @@ pub(super) fn report(client: &Client, wanted: &Report) -> Result<String> {
     }
     private_file::write(&file, &text).with_context(|| format!("cannot write {}", file.display()))?;
     Ok(format!("Wrote {}. It has names and addresses, but no passwords, keys or messages.\n", file.display()))
+}
+
+/// Removes the reasons and details of an event, which may quote a refused password, or the header values in a selector.
+fn remove_input(event: &mut Value) {
+    if KINDS_OF_NODES.iter().any(|kind| event["kind"] == *kind) {
+        return;
+    }
+    if let Some(Value::Object(fields)) = event.get_mut("fields") {
+        fields.retain(|name, _| NAMING_FIELDS.contains(&name.as_str()));
+    }
+    // The text is fixed, or a request's path, up to its reason.
+    if let Some(Value::String(text)) = event.get_mut("text") {
+        text.truncate(text.find(": ").unwrap_or(text.len()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_events_of_nodes_keep_their_reasons() {
+        let event = |kind| {
+            let fields = json!({"user": "u", "reason": "secret", "detail": "secret", "later": "secret"});
+            json!({"kind": kind, "text": "PUT /api/users/a: secret", "fields": fields})
+        };
+        let reported = |kind| {
+            let mut event = event(kind);
+            remove_input(&mut event);
+            event
+        };
+        for kind in ["change", "login", "import", "connections", "other", "later"] {
+            assert_eq!(reported(kind), json!({"kind": kind, "text": "PUT /api/users/a", "fields": {"user": "u"}}));
+        }
+        assert_eq!(reported("node"), event("node"));
+    }
 }

@@ -53,5 +53,5 @@ fn list(client: &Client, vhost: Option<&str>, view: &View, format: Format) -> Re
     let is_wanted = |link: &&Value| vhost.is_none_or(|vhost| link["vhost"] == vhost);
     let links: Vec<_> = items(&client.get("quorate/links")?).iter().filter(is_wanted).cloned().collect();
     let paths = ["vhost", "kind", "name", "upstream", "state", "node", "forwarded", "pending", "backlog", "reason"];
-    Ok(view.show(&links, &paths, format))
+    view.show(&links, &paths, format)
 }

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use anyhow::{Context, Result, bail};
-use api_documents::MessageReport;
+use api_documents::{MessageReport, SearchPage};
 use clap::{Subcommand, builder::NonEmptyStringValueParser};
 use serde_json::{Value, json};
 
@@ -107,9 +107,10 @@ impl Source {
         let mut cursor = Some(String::new());
         while let Some(from) = cursor.as_ref().filter(|_| messages.len() < count) {
             let page = client.get(&format!("{path}&count={}{from}", count - messages.len()))?;
-            messages.extend_from_slice(items(&page["messages"]));
-            examined += page["examined"].as_u64().unwrap_or(0);
-            cursor = page["next"].as_str().map(|next| format!("&cursor={}", part(next)));
+            let page: SearchPage = serde_json::from_value(page).context("the answer is not a page of a search")?;
+            messages.extend(page.messages);
+            examined += page.examined;
+            cursor = page.next.map(|next| format!("&cursor={}", part(&next)));
             progress.report(|_| format!("{examined} examined, {} found", messages.len()));
         }
         drop(progress);
@@ -168,6 +169,14 @@ impl Change {
         let MessageReport { examined, matched, done, .. } = report;
         if *matched == 0 {
             self.source.doubt();
+        }
+        for result in report.results.iter().filter(|result| result.unverified && result.skipped.is_none()) {
+            terminal::complain(&visible(&format!(
+                "Warning: the origin '{}' is unverified for {} of the messages. They were migrated or restored, or their \
+                 publisher wrote the x-death header, and may have no right to that queue.",
+                result.queue.as_deref().unwrap_or_default(),
+                result.messages
+            )));
         }
         let document = json!(report);
         let list = || output::list(items(&document["results"]), &columns(&["queue", "messages", "skipped"]), format);

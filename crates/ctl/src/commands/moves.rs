@@ -25,10 +25,10 @@ const NODE_COLUMNS: [(&str, &str); 7] = [
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Destination {
-    /// Move it to this group, which must not have fewer replicas
+    /// Move it to this Raft group, which must not have fewer replicas
     #[arg(long, value_name = "ID")]
     group: Option<u32>,
-    /// Move it to any group with this many replicas: 1, 3, 5 or 7; even numbers are rounded up
+    /// Move it to any Raft group with this many replicas: 1, 3, 5 or 7; even numbers are rounded up
     #[arg(long, value_name = "N")]
     replicas: Option<u32>,
     /// Cancel its move

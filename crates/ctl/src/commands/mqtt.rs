@@ -83,7 +83,7 @@ pub(super) fn act(client: &Client, command: &Mqtt, format: Format) -> Result<Str
         Mqtt::Sessions { text, listing } => {
             let sessions =
                 listing.read(client, &format!("sessions?name={}", part(text.as_deref().unwrap_or_default())))?;
-            Ok(list_sessions(sessions, &listing.view, format))
+            list_sessions(sessions, &listing.view, format)
         }
         Mqtt::Session(named) => show_session(&client.get(&named.path())?, format),
         Mqtt::Disconnect(named) => {
@@ -98,7 +98,7 @@ pub(super) fn act(client: &Client, command: &Mqtt, format: Format) -> Result<Str
             let truncate = truncate.unwrap_or(if format == Format::Table { TABLE_PAYLOAD } else { u32::MAX });
             let messages = listing.read(client, &format!("retained?filter={}&truncate={truncate}", part(filter)))?;
             let paths = ["topic", "qos", "sender.user", "payload_bytes", "payload_encoding", "payload"];
-            Ok(listing.view.show(&messages, &paths, format))
+            listing.view.show(&messages, &paths, format)
         }
         Mqtt::DeleteRetained { filter, vhost } => {
             let answer =
@@ -141,7 +141,7 @@ impl Named {
     }
 }
 
-fn list_sessions(mut sessions: Vec<Value>, view: &View, format: Format) -> String {
+fn list_sessions(mut sessions: Vec<Value>, view: &View, format: Format) -> Result<String> {
     if format == Format::Table {
         for time in sessions.iter_mut().filter_map(|session| session.get_mut("expires_at")) {
             *time = json!(time.as_u64().map(utc));

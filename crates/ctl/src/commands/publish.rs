@@ -3,11 +3,15 @@
 use std::io::{self, Read as _};
 
 use anyhow::{Context, Result, ensure};
+use api_documents::Published;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::{Map, Value, json};
 
 use super::{arguments::VHOST, bindings::exchange_part};
-use crate::client::{Client, part};
+use crate::{
+    client::{Client, part},
+    units,
+};
 
 /// The API ignores other names.
 const PROPERTIES: [&str; 14] = [
@@ -63,13 +67,11 @@ pub(super) fn act(client: &Client, message: &Publish) -> Result<String> {
     });
     let answer =
         client.post_for(&format!("exchanges/{}/{}/publish", part(vhost), exchange_part(exchange)), &request)?;
-    if answer["routed"] != true && exchange.is_empty() {
+    let Published { routed } = serde_json::from_value(answer).context("the answer is not the result of a publish")?;
+    if !routed && exchange.is_empty() {
         client.get(&format!("queues/{}/{}", part(vhost), part(routing_key)))?;
     }
-    ensure!(
-        answer["routed"] == true,
-        "no queue took the message: exchange '{exchange}' has no binding for '{routing_key}'"
-    );
+    ensure!(routed, "no queue took the message: exchange '{exchange}' has no binding for '{routing_key}'");
     Ok(String::new())
 }
 
@@ -83,6 +85,9 @@ impl Publish {
                 "'{name}' is not a property; use --header, or one of {}",
                 PROPERTIES.join(", ")
             );
+        }
+        if let Some(ms) = properties.get("expiration").and_then(Value::as_str).and_then(units::milliseconds) {
+            properties["expiration"] = ms.to_string().into();
         }
         properties.entry("delivery_mode").or_insert(2.into());
         for (name, value) in &self.header {

@@ -10,32 +10,56 @@ use crate::{
     output::{self, Format},
 };
 
-/// Returns a summary for people, or for any other format the queue's document with the field `progress`.
+/// Returns a summary, or as JSON the queue's document with the field `progress`.
 pub(super) fn run(client: &Client, vhost: &str, name: &str, format: Format) -> Result<String> {
     let path = format!("queues/{}/{}", part(vhost), part(name));
-    let mut queue = client.get(&path)?;
+    // This comes first, since it waits for a leader that hangs, and the queue may be elsewhere by then.
     let progress = match client.get(&format!("quorate/{path}/progress")) {
         Ok(progress) => Some(progress),
-        // The queue exists, so the node runs an older version.
+        // The node runs an older version, or the next request finds no queue.
         Err(Error::NotFound(_)) => None,
         Err(other) => return Err(other.into()),
     };
-    if format != Format::Table {
+    let mut queue = client.get(&path)?;
+    if format == Format::Json {
         if let (Some(fields), Some(progress)) = (queue.as_object_mut(), progress) {
             fields.insert("progress".to_owned(), progress);
         }
         return Ok(serde_json::to_string_pretty(&queue)? + "\n");
     }
-    let mut rows = facts(&serde_json::from_value(queue)?);
-    let Some(progress) = progress else { return Ok(titled_lines(&rows)) };
-    let progress: QueueProgress = serde_json::from_value(progress)?;
-    if progress.reasons.is_empty() {
-        rows.push(("Waiting", "nothing holds messages back".to_owned()));
+    let mut queue: Queue = serde_json::from_value(queue)?;
+    let progress: QueueProgress = progress.map(serde_json::from_value).transpose()?.unwrap_or_default();
+    // The statistics are some seconds older than the reasons.
+    if let Some(counts) = &progress.counts {
+        queue.counts = counts.clone();
     }
-    for reason in &progress.reasons {
-        rows.extend([("Waiting", reason.cause.clone()), ("  Next step", reason.next_step.clone())]);
+    let mut rows = facts(&queue);
+    rows.extend(verdict(&queue, &progress));
+    if format == Format::Table {
+        return Ok(titled_lines(&rows) + &tables(&progress));
     }
-    Ok(titled_lines(&rows) + &tables(&progress))
+    let rows: Vec<Value> = rows.iter().map(|(title, value)| json!({"name": title.trim(), "value": value})).collect();
+    Ok(output::list(&rows, &output::columns(&["name", "value"]), format))
+}
+
+/// Only a queue that was examined, and in which no message waits, is declared fine.
+fn verdict(queue: &Queue, progress: &QueueProgress) -> Vec<(&'static str, String)> {
+    let lines = |cause: &str, next_step: &str| [("Waiting", cause.to_owned()), ("  Next step", next_step.to_owned())];
+    if !progress.reasons.is_empty() {
+        return progress.reasons.iter().flat_map(|reason| lines(&reason.cause, &reason.next_step)).collect();
+    }
+    match &progress.counts {
+        Some(counts) if counts.messages_ready == Some(0) => vec![("Waiting", "nothing holds messages back".to_owned())],
+        Some(_) => {
+            lines("No reason was found: a purge or a commit may be in progress.", "Run this command again.").into()
+        }
+        None if queue.kind == "stream" => lines(
+            "Streams are not examined: each consumer reads at its own pace.",
+            "quorate ctl streams consumers shows their lag.",
+        )
+        .into(),
+        None => vec![("Waiting", "not examined".to_owned())],
+    }
 }
 
 /// What the node does not know is left out.
@@ -99,5 +123,27 @@ fn holder(holder: &Holder) -> String {
         (Some(tag), Some(channel), _) => format!("{tag} at {channel}"),
         (_, _, Some(_)) => format!("a consumer on {}", holder.node),
         (_, _, None) => format!("basic.get on {}", holder.node),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api_documents::MessageCounts;
+
+    use super::*;
+
+    #[test]
+    fn a_lack_of_reasons_does_not_make_a_queue_fine() {
+        for (kind, ready, said) in [
+            ("quorum", Some(0), "nothing holds"),
+            ("quorum", Some(1), "No reason was found"),
+            ("quorum", None, "not examined"),
+            ("stream", None, "Streams are not examined"),
+        ] {
+            let counts = ready.map(|_| MessageCounts { messages_ready: ready, ..MessageCounts::default() });
+            let queue = Queue { kind: kind.to_owned(), ..Queue::default() };
+            let lines = verdict(&queue, &QueueProgress { counts, ..QueueProgress::default() });
+            assert!(lines[0].1.starts_with(said), "{lines:?}");
+        }
     }
 }

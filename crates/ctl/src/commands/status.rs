@@ -2,13 +2,14 @@
 
 use anyhow::Result;
 use api_documents::{Listener, Node, ObjectTotals, Overview, Problems, Severity, Upgrade};
+use serde_json::Value;
 
 use super::upgrade;
 use crate::{
     bytes,
     client::{Client, Error, part},
     output::{Format, text},
-    terminal::visible,
+    terminal::{self, visible},
 };
 
 pub(super) fn act(client: &Client, format: Format) -> Result<String> {
@@ -20,12 +21,7 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
         Err(other) => return Err(other.into()),
     };
     let round = super::backup::stored_round(client)?;
-    let problems = match client.get("quorate/problems") {
-        Ok(problems) => Some(problems),
-        // The node runs an older version.
-        Err(Error::NotFound(_)) => None,
-        Err(other) => return Err(other.into()),
-    };
+    let problems = problems(client)?;
     if format != Format::Table {
         if let Some(fields) = overview.as_object_mut() {
             fields.extend(upgrade.map(|upgrade| ("upgrade".to_owned(), upgrade)));
@@ -48,6 +44,33 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
     Ok(summary(&overview, &node, upgrade.as_ref())
         + &round.unwrap_or_default()
         + &problems.map(problem_lines).unwrap_or_default())
+}
+
+/// Lists the alarms. Standard error tells of other problems, since no alarm does not mean that publishers are served.
+pub(super) fn alarms(client: &Client) -> Result<String> {
+    let Overview { alarms, .. } = serde_json::from_value(client.get("overview")?)?;
+    if !alarms.is_empty() {
+        return Ok(alarms.join("\n") + "\n");
+    }
+    if let Some(problems) = problems(client)? {
+        let Problems { problems, .. } = serde_json::from_value(problems)?;
+        if let Some(first) = problems.first() {
+            terminal::complain(&visible(&format!(
+                "Note: `quorate ctl status` lists problems. The first: {}",
+                first.cause
+            )));
+        }
+    }
+    Ok("no alarms\n".to_owned())
+}
+
+/// Returns `None` if the node runs an older version.
+fn problems(client: &Client) -> Result<Option<Value>> {
+    match client.get("quorate/problems") {
+        Ok(problems) => Ok(Some(problems)),
+        Err(Error::NotFound(_)) => Ok(None),
+        Err(other) => Err(other.into()),
+    }
 }
 
 fn problem_lines(Problems { problems, omitted, unchecked_nodes }: Problems) -> String {

@@ -96,16 +96,16 @@ pub(super) fn act(client: &Client, command: &Streams, format: Format) -> Result<
             queues.retain(|queue| queue["type"] == "stream");
             let paths =
                 ["vhost", "name", "messages", "message_bytes", "first_offset", "next_offset", "consumers", "leader"];
-            return Ok(within.view.show(&queues, &paths, format));
+            return within.view.show(&queues, &paths, format);
         }
         Streams::Publishers(within) => {
             let paths = ["queue.vhost", "queue.name", "reference", "published", "confirmed", "connection_details.name"];
-            return Ok(within.view.show(&within.list(client, "stream/publishers")?, &paths, format));
+            return within.view.show(&within.list(client, "stream/publishers")?, &paths, format);
         }
         Streams::Consumers(within) => {
             let all = consumers(&within.list(client, "consumers")?, &within.list(client, "stream/consumers")?);
             let paths = ["vhost", "stream", "name", "protocol", "state", "offset", "offset_lag", "connection"];
-            return Ok(within.view.show(&all, &paths, format));
+            return within.view.show(&all, &paths, format);
         }
         Streams::Offsets(Named { name, vhost }) => {
             return show(&OFFSETS.read(client, vhost, name)?, &["name", "hash", "offset", "offset_lag"]);

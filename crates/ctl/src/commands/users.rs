@@ -3,19 +3,60 @@
 use std::io::{self, IsTerminal as _};
 
 use anyhow::{Context, Result, ensure};
+use clap::Subcommand;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::arguments::Users;
 use crate::{
     client::{Client, Error, part},
     hints::did_you_mean,
     output::{self, Format, columns, items},
     terminal,
+    view::View,
 };
 
 /// The tags that grant rights. Others are allowed, as in RabbitMQ.
 const TAGS: [&str; 6] = ["administrator", "monitoring", "policymaker", "management", "impersonator", "quorate-backup"];
+
+#[derive(Clone, Debug, Subcommand)]
+pub(crate) enum Users {
+    /// Lists users
+    List(View),
+    /// Shows the authenticated user, and the back end that checked the login
+    Whoami,
+    /// Creates a user, or changes the password of one that exists
+    Add {
+        /// The user's name
+        name: String,
+        #[command(flatten)]
+        password: Password,
+        /// Create the user without a password, for certificate login only
+        #[arg(long, group = "instead")]
+        without_password: bool,
+        /// Comma-separated tags, such as administrator; without this, an existing user keeps its tags
+        #[arg(long)]
+        tags: Option<String>,
+    },
+    /// Changes the password of a user
+    Password {
+        /// The user's name
+        name: String,
+        #[command(flatten)]
+        password: Password,
+    },
+    /// Sets the tags of a user: administrator, monitoring, policymaker, management, impersonator, quorate-backup
+    Tags {
+        /// The user's name
+        name: String,
+        /// The tags, separated by spaces; none removes all
+        tags: Vec<String>,
+    },
+    /// Deletes a user
+    Delete {
+        /// The user's name
+        name: String,
+    },
+}
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Password {
@@ -34,7 +75,7 @@ struct User {
 
 pub(super) fn act(client: &Client, command: &Users, format: Format) -> Result<String> {
     match command {
-        Users::List(view) => return Ok(view.show(items(&client.get("users")?), &["name", "tags", "limits"], format)),
+        Users::List(view) => return view.show(items(&client.get("users")?), &["name", "tags", "limits"], format),
         Users::Whoami => {
             let mut caller = client.get("whoami")?;
             if let Some(fields) = caller.as_object_mut() {
@@ -49,7 +90,7 @@ pub(super) fn act(client: &Client, command: &Users, format: Format) -> Result<St
         }
         Users::Tags { name, tags } => {
             let mut there = client.get(&path(name))?;
-            there["tags"] = json!(checked(&tags.join(",")));
+            there["tags"] = json!(checked(tags.iter().flat_map(|word| tags_of_word(word))));
             client.put(&path(name), &there)?;
         }
         Users::Delete { name } => client.delete(&path(name), None)?,
@@ -67,7 +108,7 @@ fn add(client: &Client, name: &str, password: Option<String>, tags: Option<&str>
         Err(Error::NotFound(_)) => None,
         Err(error) => return Err(error.into()),
     };
-    let tags = tags.map(checked).or_else(|| before.clone()).unwrap_or_default();
+    let tags = tags.map(|tags| checked(split(tags))).or_else(|| before.clone()).unwrap_or_default();
     let (body, change) = match password {
         Some(password) => (json!({"password": password, "tags": tags}), "replaced"),
         None => (json!({"password_hash": "", "tags": tags}), "removed"),
@@ -81,9 +122,18 @@ fn add(client: &Client, name: &str, password: Option<String>, tags: Option<&str>
     Ok(())
 }
 
-/// Splits tags at commas, as `users list` prints them, and warns of those that grant nothing.
-fn checked(tags: &str) -> Vec<String> {
-    let tags: Vec<_> = tags.split(',').map(str::trim).filter(|tag| !tag.is_empty()).map(str::to_owned).collect();
+fn split(tags: &str) -> impl Iterator<Item = &str> {
+    tags.split(',').map(str::trim).filter(|tag| !tag.is_empty())
+}
+
+/// A tag may have commas, so a word is only a list, as `users list` prints one, if all its parts are tags that grant rights.
+fn tags_of_word(word: &str) -> Vec<&str> {
+    if split(word).all(|tag| TAGS.contains(&tag)) { split(word).collect() } else { vec![word] }
+}
+
+/// Warns of the tags that grant nothing.
+fn checked<'a>(tags: impl Iterator<Item = &'a str>) -> Vec<String> {
+    let tags: Vec<_> = tags.map(str::to_owned).collect();
     for tag in tags.iter().filter(|tag| !TAGS.contains(&tag.as_str())) {
         terminal::complain(&format!("Warning: the tag '{tag}' grants no rights{}", did_you_mean(tag, TAGS)));
     }
@@ -101,5 +151,16 @@ impl Password {
         let line = io::stdin().lines().next().transpose().context("cannot read the password from standard input")?;
         ensure!(line.as_ref().is_some_and(|line| !line.is_empty()), "standard input has no password");
         Ok(line)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tag_of_ones_own_keeps_its_commas() {
+        assert_eq!(tags_of_word("ou=a,administrator"), ["ou=a,administrator"]);
+        assert_eq!(tags_of_word("monitoring, policymaker,"), ["monitoring", "policymaker"]);
     }
 }
