@@ -17,11 +17,11 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_N
 @pytest.fixture(scope="session")
 def new_cluster(tmp_path_factory):
     @contextlib.contextmanager
-    def running(size, settings="", backup=None):
+    def running(size, settings="", backup=None, options=()):
         cluster = Cluster(tmp_path_factory.mktemp("cluster"), size, settings)
         try:
             if backup:
-                cluster.restore(backup).check_returncode()
+                cluster.restore(backup, *options).check_returncode()
             cluster.start()
             yield cluster
         finally:

@@ -86,13 +86,19 @@ def test_a_cluster_is_restored_and_outlives_its_first_node(near, new_cluster, tm
         assert "is running at" in output(cluster.restore(GOLDEN, "--only-on", "n1"))
 
 
+def check_golden(cluster):
+    """Checks a cluster that is restored from a file of `fill`, after a restart. Returns its site."""
+    site = Site(cluster)
+    site.name = cluster.api("GET", "queues")[0]["vhost"]
+    cluster.kill()
+    cluster.start()
+    check(site)
+    return site
+
+
 def test_a_backup_of_format_1_is_restored(new_cluster):
     with new_cluster(1, backup=GOLDEN) as cluster:
-        site = Site(cluster)
-        site.name = cluster.api("GET", "queues")[0]["vhost"]
-        cluster.kill()
-        cluster.start()
-        check(site)
+        check_golden(cluster)
 
 
 def test_a_backup_of_format_2_is_restored_without_the_messages_that_it_left_out(new_cluster):

@@ -2,9 +2,11 @@
 
 import contextlib
 import itertools
+import os
 import re
 import shutil
 import subprocess
+import tempfile
 import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -16,12 +18,15 @@ import pytest
 
 from brokers import BINARY, HOST, quorate, until
 from sites import PASSWORD, Site
-from test_backup import check, error, moved, output
+from test_backup import check_golden, error, moved, output
 
 # Two rounds, written once: one of a queue `early` with one message, and one by `fill`.
 GOLDEN = Path(__file__).with_name("format-3.rounds")
 IDENTITY = Path(__file__).with_name("packed") / "identity.txt"
 RECIPIENT = IDENTITY.with_name("recipient.txt")
+# The first offset after a promotion.
+PROMOTED = 8 * 2**44
+NOBODY = 65534
 STRACE = shutil.which("strace")
 needs_strace = pytest.mark.skipif(not STRACE, reason="needs strace")
 
@@ -61,12 +66,7 @@ def offsets(site, stream, count):
 
 def test_rounds_of_format_3_are_restored(new_cluster):
     with new_cluster(1, backup=GOLDEN) as cluster:
-        site = Site(cluster)
-        site.name = cluster.api("GET", "queues")[0]["vhost"]
-        cluster.kill()
-        cluster.start()
-        check(site)
-        assert site.numbers("early", 1) == [7]
+        assert check_golden(cluster).numbers("early", 1) == [7]
 
 
 def test_a_round_brings_only_what_is_new_and_undoes_a_deletion(new_cluster, tmp_path):
@@ -88,11 +88,20 @@ def test_a_round_brings_only_what_is_new_and_undoes_a_deletion(new_cluster, tmp_
         cluster.api("DELETE", f"queues/{site.name}/orders")
         take_round(cluster, folder)
         restore = ["backup", "restore-queue", folder, "orders", "--vhost", site.name, *cluster.login()]
-        assert "no durable queue" in error(quorate(*restore))
+        assert "with --at" in error(quorate(*restore))
+        assert "no durable queue" in error(quorate(*restore, "--at", now()))
         output(quorate(*restore, "--at", before))
         assert site.numbers("orders", 1100) == list(range(1100))
-        assert "no whole round" in error(quorate("backup", "verify", folder, "--at", "2001-01-01T00:00:00Z"))
-        assert len(output(quorate("ctl", "backup", "rounds", folder)).splitlines()) == 5
+        assert "no usable round" in error(quorate("backup", "verify", folder, "--at", "2001-01-01T00:00:00Z"))
+        rows = [row.split("\t") for row in output(quorate("ctl", "backup", "rounds", folder)).splitlines()[1:]]
+        assert len(rows) == 4
+        for number, listed, *_ in rows:
+            assert f"Using round {number} of {listed}" in quorate("backup", "verify", folder, "--at", listed).stderr
+    # A full disk would let no round succeed, so the clean-up does not wait for one.
+    for index in sorted(folder.glob("*.round"))[:-1]:
+        index.unlink()
+    assert cluster.ctl("backup", "follow", folder, "--once").returncode != 0
+    assert not list(folder.glob("*.blobs"))
 
 
 def test_encrypted_rounds_are_checked_repaired_and_deleted_without_a_key(new_cluster, tmp_path):
@@ -116,6 +125,7 @@ def test_encrypted_rounds_are_checked_repaired_and_deleted_without_a_key(new_clu
             until(lambda: not damaged.exists(), log)
             assert f"{damaged.name} is damaged" in log()
             assert "another follower" in error(cluster.ctl("backup", "follow", folder, "--once"))
+        assert "its rounds are encrypted" in error(cluster.ctl("backup", "follow", folder, "--once"))
         assert "messages: 2\n" in output(quorate(*verify))
 
 
@@ -172,7 +182,7 @@ def test_a_lost_site_costs_only_what_came_after_the_last_round(new_cluster, tmp_
             assert kept == list(range(len(kept)))
             assert safe <= len(kept) < len(confirmed_at)
             there.send("events", [10**6])
-            assert offsets(there, "events", len(kept) + 1) == [*kept, 2**44]
+            assert offsets(there, "events", len(kept) + 1) == [*kept, PROMOTED]
             assert new.request("GET", "quorate/backup/follower")[0] == 404
 
             old.start()
@@ -183,6 +193,80 @@ def test_a_lost_site_costs_only_what_came_after_the_last_round(new_cluster, tmp_
             assert rest == list(range(len(kept), len(kept) + len(rest)))
 
 
+def test_the_old_site_gives_what_the_promoted_round_lacked_though_a_later_round_has_it(new_cluster, tmp_path):
+    folder = tmp_path / "rounds"
+    with new_cluster(1) as old:
+        site = Site(old)
+        site.queue("orders")
+        for first in 0, 10:
+            site.send("orders", range(first, first + 10))
+            take_round(old, folder, "--recipients-file", RECIPIENT)
+        output(old.ctl("backup", "create", tmp_path / "old"))
+    late = max(folder.glob("*.blobs.age"))
+    late.rename(tmp_path / "late")
+    with new_cluster(1, backup=folder, options=["--identity", IDENTITY]) as new:
+        (tmp_path / "late").rename(late)
+        words = ["restore-queue", tmp_path / "old", "orders", "--since", folder, "--vhost", site.name, *new.login()]
+        assert "--since-identity" in error(quorate("backup", *words))
+        output(quorate("backup", *words, "--since-identity", IDENTITY))
+        assert moved(site, new).numbers("orders", 20) == list(range(20))
+
+
+def test_a_file_that_all_rounds_need_costs_only_its_messages(new_cluster, tmp_path):
+    folder = tmp_path / "rounds"
+    with new_cluster(1) as old:
+        site = Site(old)
+        for queue in "parked", "orders":
+            site.queue(queue)
+            site.send(queue, range(3))
+            take_round(old, folder)
+    min(folder.glob("*.blobs")).unlink()
+    assert "add --partial" in error(quorate("backup", "verify", folder))
+    assert "parked\tclassic\t0, and 3 lost" in output(quorate("backup", "verify", folder, "--partial", "--list"))
+    with new_cluster(1, backup=folder, options=["--partial"]) as new:
+        site = moved(site, new)
+        site.send("parked", [3])
+        assert (site.numbers("parked", 1), site.numbers("orders", 3)) == ([3], [0, 1, 2])
+
+
+@pytest.mark.slow
+def test_rounds_go_on_without_a_group_that_has_no_majority(new_cluster, tmp_path):
+    folder = tmp_path / "rounds"
+    with new_cluster(3) as old:
+        site = Site(old)
+        site.queue("orders")
+        site.queue("alone", queue_type="quorum", quorum_initial_group_size=1)
+        for queue in "orders", "alone":
+            site.send(queue, [0])
+        take_round(old, folder)
+        site.send("alone", [1])
+        [holder] = old.api("GET", f"queues/{site.name}/alone")["members"]
+        old.kill(holder.removeprefix("rabbit@"))
+        site.send("orders", [1])
+        with following(old, folder) as log:
+            until(lambda: log().count("Stored round") >= 3, log)
+        assert "is as it was" in log()
+        assert "the round is partial" in error(old.ctl("backup", "follow", folder, "--once"))
+    whole = quorate("backup", "verify", folder)
+    assert "messages: 2\n" in output(whole)
+    assert "--partial takes" in whole.stderr
+    assert "alone\tquorum\t1 of an older round" in output(quorate("backup", "verify", folder, "--partial", "--list"))
+    with new_cluster(1, backup=folder, options=["--partial"]) as new:
+        site = moved(site, new)
+        site.send("alone", [2])
+        assert (site.numbers("orders", 2), site.numbers("alone", 2)) == ([0, 1], [0, 2])
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_root_promotes_its_rounds_into_the_directory_of_another_user(new_cluster, tmp_path):
+    with new_cluster(1) as cluster, tempfile.TemporaryDirectory() as data:
+        take_round(cluster, tmp_path / "rounds")
+        cluster.kill()
+        os.chown(data, NOBODY, NOBODY)
+        output(cluster.restore(tmp_path / "rounds", "--data-dir", data))
+        assert {file.stat().st_uid for file in Path(data).rglob("*")} == {NOBODY}
+
+
 @pytest.mark.slow
 def test_a_planned_switch_and_its_way_back_lose_and_repeat_nothing(new_cluster, tmp_path):
     def leave(site, folder):
@@ -190,6 +274,10 @@ def test_a_planned_switch_and_its_way_back_lose_and_repeat_nothing(new_cluster, 
         for name in site.broker.ports:
             output(site.broker.ctl("cluster", "drain", name))
         take_round(site.broker, folder)
+        message = {"properties": {}, "routing_key": "orders", "payload": "0", "payload_encoding": "string"}
+        assert site.broker.request("POST", f"exchanges/{site.name}/amq.default/publish", message)[0] == 503
+        get = {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"}
+        assert site.broker.request("POST", f"queues/{site.name}/orders/get", get)[0] == 503
         site.broker.kill()
 
     with new_cluster(3) as first:
@@ -216,7 +304,7 @@ def test_a_planned_switch_and_its_way_back_lose_and_repeat_nothing(new_cluster, 
         for queue in "orders", "events":
             site.send(queue, [300])
         assert site.numbers("orders", 201) == site.numbers("copies", 201) == list(range(100, 301))
-        assert offsets(site, "events", 201) == [*range(100), *range(2**44, 2**44 + 100), 2**45]
+        assert offsets(site, "events", 201) == [*range(100), *range(PROMOTED, PROMOTED + 100), 2 * PROMOTED]
 
 
 @pytest.mark.parametrize("kind", ["create", pytest.param("follow", marks=pytest.mark.slow)])
@@ -278,7 +366,8 @@ def test_a_round_does_not_wait_for_a_slow_disk_as_a_backup_does(new_cluster, tmp
         publisher = pool.submit(lambda: [site.send("orders", [number]) for number in numbers])
         try:
             with following(cluster, tmp_path / "rounds") as log:
-                until(lambda: "did not finish their writes in time. Trying again in 4 s" in log(), log)
+                until(lambda: log().count("was unavailable or slow") >= 2, log)
+                assert max(map(int, re.findall(r"paused for (\d+) ms", log()))) <= 250
             output(cluster.ctl("backup", "create", tmp_path / "backup"))
         finally:
             is_done = True
