@@ -176,6 +176,13 @@ test("a dead letter is found by a header and returned to its paused queue", asyn
   await find("", "2 found in 2 messages.");
   await act("Delete all matches…", { "This cannot be undone": "jobs.dead" });
   await section.getByText("2 messages deleted.").waitFor();
+
+  const headers = { "x-death": [{ queue: "jobs", exchange: "", "routing-keys": ["jobs"] }] };
+  const forged = { routing_key: "jobs.dead", properties: { headers }, payload: "", payload_encoding: "string" };
+  await cluster.api("POST", "exchanges/%2F/amq.default/publish", forged);
+  await find("", "origin unverified");
+  await act("Return message…");
+  await section.getByText("by an unverified origin").waitFor();
   for (const name of ["jobs", "jobs.dead"]) await cluster.api("DELETE", `queues/%2F/${name}`);
 });
 

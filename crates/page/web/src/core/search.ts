@@ -6,6 +6,8 @@ import type { Message } from "./message";
 export interface Found extends Message {
   id: string;
   origin: string | null;
+  /** Set if only a header that any publisher can write names the origin. */
+  origin_unverified?: boolean;
   delayed_until: number | null;
 }
 
@@ -27,7 +29,7 @@ export interface Order {
 export interface Report {
   examined: number;
   done: number;
-  results: { queue: string | null; skipped: string | null; messages: number }[];
+  results: { queue: string | null; skipped: string | null; unverified?: boolean; messages: number }[];
   next: string | null;
   stopped: string | null;
 }
@@ -56,7 +58,7 @@ export async function* change(route: string, order: Order): AsyncGenerator<Repor
   do {
     const report = await request<Report>(route, { method: "POST", body: { ...order, cursor: sum.next } });
     for (const result of report.results) {
-      const key = JSON.stringify([result.queue, result.skipped]);
+      const key = JSON.stringify([result.queue, result.skipped, result.unverified]);
       results.set(key, { ...result, messages: result.messages + (results.get(key)?.messages ?? 0) });
     }
     sum = {

@@ -7,7 +7,7 @@ import { Notice } from "../ui/notice";
 import { type Column, Table } from "../ui/table";
 
 /** These reasons are normal in a queue that works. */
-const NORMAL = ["prefetch_full", "no_credit", "delayed", "dead_letters", "indexing", "moving"];
+const NORMAL = ["prefetch_full", "no_credit", "unacknowledged", "delayed", "dead_letters", "indexing", "moving"];
 
 export function Reasons({ of: { reasons, held_groups: groups } }: { of: Progress }) {
   if (reasons.length === 0) return null;

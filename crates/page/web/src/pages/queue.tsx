@@ -76,6 +76,7 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                 {kind === "queue" && !data.exclusive && (
                   <Search key={path`${vhost}/${name}`} queue={data} changed={queue.reload} />
                 )}
+                {progress.data !== undefined && <Unacknowledged of={progress.data} />}
                 <Messages queue={data} />
                 <Curves queue={data} />
                 <About queue={data} />
@@ -84,7 +85,6 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                 ) : (
                   <Consumers of={data.consumer_details ?? []} total={data.consumers} />
                 )}
-                {progress.data !== undefined && <Unacknowledged of={progress.data} />}
                 <Loaded of={bindings}>
                   {(list) => (
                     <Bindings

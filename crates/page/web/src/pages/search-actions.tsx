@@ -17,6 +17,9 @@ const VERBS = {
   Delete: { past: "deleted", effect: "Deleted messages are not dead-lettered, and cannot be restored." },
 };
 
+const UNVERIFIED =
+  " by an unverified origin: they were migrated or restored, or their publisher wrote the x-death header, and may have no right to that queue.";
+
 export interface Outcome {
   text: string;
   sum: Report;
@@ -87,7 +90,8 @@ function Progress({ text, stop }: { text: string; stop: () => void }) {
 }
 
 export function Summary({ text, sum: { results, stopped } }: Outcome) {
-  const isWhole = stopped === null && results.every(({ skipped }) => skipped === null);
+  const isWhole =
+    stopped === null && results.every(({ skipped, unverified }) => skipped === null && unverified !== true);
   return (
     <Notice kind={isWhole ? "info" : "warning"}>
       <p>
@@ -95,7 +99,7 @@ export function Summary({ text, sum: { results, stopped } }: Outcome) {
       </p>
       {results
         .filter(({ queue, skipped }) => queue !== null || skipped !== null)
-        .map(({ queue, skipped, messages }, at) => (
+        .map(({ queue, skipped, unverified, messages }, at) => (
           <p key={at}>
             {count(messages)}
             {queue !== null && (
@@ -105,6 +109,7 @@ export function Summary({ text, sum: { results, stopped } }: Outcome) {
               </>
             )}
             {skipped !== null && ` skipped: ${skipped}`}
+            {skipped === null && unverified === true && UNVERIFIED}
           </p>
         ))}
     </Notice>

@@ -111,6 +111,7 @@ export function Search({ queue: { vhost, name }, changed }: { queue: Queue; chan
                       Dead letter from <QueueLink vhost={vhost} name={message.origin} />
                     </span>
                   )}
+                  {message.origin_unverified === true && <Badge>origin unverified</Badge>}
                   {message.delayed_until !== null && <Badge>delayed until {time(message.delayed_until)}</Badge>}
                 </div>
               </MessageCard>
