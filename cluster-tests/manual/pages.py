@@ -76,6 +76,11 @@ def lose_majority(cluster: Cluster) -> None:
 PUT = "curl -su guest:guest -X PUT http://localhost:15672/api"
 ADD_ADMIN = "quorate ctl users add admin s3cret --tags administrator"
 ADD_GREETINGS = PUT + """/queues/%2F/greetings -d '{"durable": true}'"""
+# What `quorate restore` notes in a promoted cluster.
+NOTE_PROMOTION = (
+    PUT + r"""/global-parameters/quorate-promoted-round"""
+    r""" -d "{\"value\": \"$(quorate ctl backup rounds rounds | tail -1 | cut -f2)\"}" """
+)
 ADD_ORDERS = PUT + """/exchanges/%2F/orders -d '{"type": "topic"}'"""
 
 # The pages that run. Each step runs once, before the first block that contains its text.
@@ -98,8 +103,8 @@ PAGES: dict[str, dict[str, Step]] = {
     "how-to/go-to-production.md": {},
     "how-to/keep-a-standby.md": {
         "users add follower": shell(ADD_GREETINGS),
-        "$BEFORE": lambda _: os.environ.update(BEFORE=time.strftime("%FT%TZ", time.gmtime())),
-        "old-site.backup": shell("quorate ctl backup create old-site.backup"),
+        "$BEFORE": lambda _: os.environ.update(BEFORE=time.strftime("%FT%TZ", time.gmtime(time.time() + 1))),
+        "old-site.backup": shell(f"quorate ctl backup create old-site.backup; {NOTE_PROMOTION}"),
     },
     "how-to/link-clusters.md": {},
     "how-to/migrate-from-rabbitmq.md": {
