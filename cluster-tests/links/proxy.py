@@ -26,6 +26,14 @@ class Proxy:
         """Drops all data from now on, and closes nothing."""
         self._is_cut = True
 
+    def refuse(self) -> None:
+        """Refuses new connections from now on, and keeps the open ones."""
+
+        async def close() -> None:
+            self._server.close()
+
+        asyncio.run_coroutine_threadsafe(close(), LOOP).result()
+
     def reset(self, target: int | None = None) -> None:
         """Breaks all connections, and forwards new ones, to another port if one is given."""
 

@@ -75,8 +75,17 @@ def test_a_message_is_routed_by_a_new_binding_and_shown_whole(ctl):
         assert body in shown and 'header tenant: "acme"' in shown
     said = ctl("messages", "search", "q", "--selector", "tenant=acme").stderr
     assert "1 examined, 0 found" in said and "'acme'" in said
-    ctl("bindings", "delete", "amq.topic", "q", "a/b.#")
+    ctl("messages", "publish", "q", "x", "--properties", '{"expiration": "10m"}')
+    assert ctl.json("messages", "search", "q")[1]["properties"]["expiration"] == "600000"
+    ctl("bindings", "delete", "amq.topic", "q", "a/b.#", "--arguments", "")
     assert "no binding" in ctl("messages", "publish", "--exchange", "amq.topic", "a/b.c", "x", code=1).stderr
+
+
+def test_a_return_warns_of_an_origin_that_a_publisher_has_written(ctl):
+    ctl.site.queue("dead")
+    ctl.site.queue("q", dead_letter_exchange="", dead_letter_routing_key="dead")
+    ctl.site.send("dead", [0], headers={"x-death": [{"queue": "q", "exchange": "", "routing-keys": ["q"]}]})
+    assert "the origin 'q' is unverified for 1 " in ctl("messages", "return", "dead", "--dry-run").stderr
 
 
 def test_an_error_names_what_is_missing(ctl):
@@ -93,6 +102,8 @@ def test_an_error_names_what_is_missing(ctl):
     ):
         assert "'gone' in virtual host" in ctl(*line.split(), code=1).stderr, line
     assert "did you mean 'max-length'" in ctl("policies", "set", "p", ".*", '{"max-lenght": 1}', code=1).stderr
+    said = ctl("policies", "set", "--operator", "p", ".*", '{"dead-letter-exchange": "x"}', code=1).stderr
+    assert "'dead-letter-exchange' (not in this kind of policy)" in said
 
 
 def test_only_a_terminal_gets_a_narrower_list(ctl):
@@ -109,6 +120,7 @@ def test_a_connection_is_closed_by_the_name_of_its_channel(ctl):
     [consumer] = until(lambda: ctl.json("consumers", "list"))
     assert consumer["messages_unacknowledged"] == 0
     ctl("connections", "close", consumer["channel_details.name"])
+    assert not [event for event in ctl.node.api("GET", "quorate/events")["events"] if "%29" in event["text"]]
     with pytest.raises(pika.exceptions.ConnectionClosedByBroker):
         connection.process_data_events(TIMEOUT_S)
 
@@ -138,6 +150,8 @@ def test_a_report_has_no_secret_and_no_body(ctl, tmp_path):
     keys = {"src_uri": site.uri(), "src_queue": "in", "dest_uri": site.uri(), "dest_exchange": "amq.direct"}
     site.define("shovel", **keys)
     site.link("failed")
+    ctl("messages", "delete", "in", "--selector", "a = 'private-selector'")
+    ctl("policies", "set", "p", "x", '{"federation-uri": "amqp://u:private-password@host"}', code=1)
     assert not ctl("report", tmp_path / "report").stderr
     text = (tmp_path / "report").read_text()
     report = json.loads(text)

@@ -38,12 +38,14 @@ pub struct Orders {
     pub sync_errors: AtomicU64,
     /// How many syncs there were. The library counts it up, so that others can see that it is at work.
     pub syncs: AtomicU64,
-    /// The device of the file whose reads fail with EIO.
+    /// The device of the file whose reads fail.
     pub unreadable_device: AtomicU64,
     /// The inode of that file; zero if all files are readable.
     pub unreadable_inode: AtomicU64,
     /// The number of reads that have failed for this reason. The library counts it up.
     pub failed_reads: AtomicU64,
+    /// The `errno` of those reads; zero for EIO.
+    pub read_error: AtomicU64,
 }
 
 /// Returns the orders; maps the file at the first call. `None` when there is no file.

@@ -1,4 +1,4 @@
-//! The functions with which RocksDB and Rust's standard library read files. They fail with EIO for the file that the
+//! The functions with which RocksDB and Rust's standard library read files. They fail for the file that the
 //! [`Orders`](crate::Orders) name.
 
 use std::{
@@ -70,8 +70,9 @@ fn fails(file: impl FnOnce() -> c_int) -> bool {
         return false;
     }
     orders.failed_reads.fetch_add(1, Relaxed);
+    let error = c_int::try_from(orders.read_error.load(Relaxed)).ok().filter(|error| *error != 0);
     // SAFETY: the thread's own place for its error.
-    unsafe { *libc::__errno_location() = libc::EIO };
+    unsafe { *libc::__errno_location() = error.unwrap_or(libc::EIO) };
     true
 }
 
