@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Most entries of a block. A change moves up to that many.
-const BLOCK_ENTRIES: usize = 64;
+const BLOCK_ENTRIES: usize = 32;
 
 /// A map from numbers to values. How it is divided into blocks cannot be observed.
 #[derive(Clone, Debug)]

@@ -54,12 +54,8 @@ impl Machine {
         if let Some((id, _)) = self.parts.keys().find(|(id, _)| !self.has_queue(*id)) {
             return Err(format!("queue {id} has prepared changes, but is not here"));
         }
-        for (id, session) in self.closing.keys() {
-            if self.queues.get(id).is_none_or(|queue| !queue.consumers.has_session(*session)) {
-                return Err(format!("queue {id} lacks a session that is to end in it"));
-            }
-            sessions.remove(*session, *id);
-        }
+        // The queue or the session's consumers may be gone already, which does no harm.
+        self.closing.keys().for_each(|(id, session)| sessions.remove(*session, *id));
         if sessions == self.sessions { Ok(()) } else { Err("sessions are not those of the consumers".to_owned()) }
     }
 
@@ -127,7 +123,7 @@ fn check_conservation(queue: &Queue) -> Result<(), String> {
         unacked += 1;
         unacked_bytes += u64::from(message.size);
     }
-    let counted = stats.unacked + queue.returning() + queue.purging();
+    let counted = stats.unacked + queue.returning() + queue.purging() + queue.settling();
     if (unacked, unacked_bytes) != (counted, stats.unacked_bytes) {
         return Err(format!("{counted} messages are counted as unacked, {unacked} are"));
     }

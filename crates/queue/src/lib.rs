@@ -19,6 +19,7 @@ mod config;
 mod consumers;
 mod cost;
 mod format;
+mod garbage;
 mod held;
 mod index;
 #[doc(hidden)]
@@ -60,6 +61,7 @@ pub use config::{
     DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, RetryKind,
 };
 pub use format::{GROUP_FORMAT_LATEST, switch_command};
+pub use garbage::Garbage;
 pub use index::{COLUMNS_MAX, Label, LabelJob, LabelRound, Labels, Scan, Selector};
 pub use keyed::{
     Claim, ClientInfo, ClientPage, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained,

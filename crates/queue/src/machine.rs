@@ -18,7 +18,7 @@ use capabilities::{Capability, DataFormat};
 use types::{NodeId, QueueId, SessionId, Timestamp};
 
 use crate::{
-    Chunk, ChunkReply, ChunkResult, ConsumerInfo, NodePresence, Outcome, Producer, QueueEnded, QueueStats,
+    Chunk, ChunkReply, ChunkResult, ConsumerInfo, Garbage, NodePresence, Outcome, Producer, QueueEnded, QueueStats,
     commands::{self, Scope},
     live::{LiveCounts, Releaser},
     moves::Moves,
@@ -75,6 +75,7 @@ pub struct Machine {
     pub(crate) producers: Producers,
     pub(crate) live: LiveCounts,
     pub(crate) remains: Remains,
+    pub(crate) garbage: Garbage,
     /// What the current entry has used of [`ENTRY_WORK_MAX`].
     pub(crate) entry_work: u64,
     /// Tombstones: the ids of deleted queues, kept until the metadata has removed them too. Ids are never reused.
@@ -109,6 +110,7 @@ impl Machine {
     pub fn apply_entry(&mut self, at: At, chunks: &[Chunk], out: &mut Outcome) {
         assert!(at.index >= self.next_index, "entry {} comes again: {} is expected", at.index, self.next_index);
         self.next_index = at.index.saturating_add(1);
+        self.garbage = Garbage::default();
         self.advance_time(at.proposed_at);
         self.live.open(at.index);
         let mut slots = 0;
@@ -124,6 +126,11 @@ impl Machine {
         self.live.close(slots > 0, &mut out.dead);
         self.entry_time = time::EntryTime::default();
         self.entry_work = 0;
+    }
+
+    /// Returns the large collections that the last entry has dropped. Otherwise the next entry frees them.
+    pub fn take_garbage(&mut self) -> Option<Garbage> {
+        self.garbage.take()
     }
 
     /// Returns when the next [`Command::Tick`](crate::Command::Tick) is due, or `None` if no timer is set. The deadline
@@ -284,6 +291,7 @@ impl Machine {
             buried: queue.index.is_some().then(Vec::new),
             budget: allowed,
             remains: &mut self.remains,
+            garbage: &mut self.garbage,
         };
         let has_prepared = || crate::transactions::parts_in(&self.parts, id).any(|(_, part)| !part.batches.is_empty());
         context.releaser.watch_departures(queue.has_keys_of_messages());
@@ -339,6 +347,8 @@ impl Machine {
         self.ended.insert(id);
         self.moves.forget(id);
         self.drop_parts(id, out);
+        let labels = queue.index.as_ref().map_or(0, |index| index.labelled.len());
+        self.garbage.add(labels + queue.keys.as_ref().map_or(0, |keys| keys.len()), queue);
         depth
     }
 

@@ -181,6 +181,7 @@ pub(crate) struct Work<'a> {
     pub(crate) budget: u64,
     /// Takes the messages of a large purge.
     pub(crate) remains: &'a mut Remains,
+    pub(crate) garbage: &'a mut crate::Garbage,
 }
 
 impl Queue {
@@ -463,14 +464,14 @@ impl Queue {
             ready_bytes: self.all_lanes().map(Lanes::bytes).sum::<u64>()
                 + self.stream.as_deref().map_or(0, stream::Index::bytes)
                 + self.keyed.as_ref().map_or(0, |keyed| keyed.retention.bytes()),
-            unacked: self.unacked - self.returning() - self.purging(),
+            unacked: self.unacked - self.returning() - self.purging() - self.settling(),
             unacked_bytes: self.unacked_bytes,
             delayed: self.delayed.as_ref().map_or(0, |delayed| delayed.count()),
             delayed_bytes: self.delayed.as_ref().map_or(0, |delayed| delayed.bytes()),
             consumers: self.consumers.attached(),
             enqueued: self.counters.enqueued,
             delivered: self.counters.delivered,
-            settled: self.counters.settled,
+            settled: self.counters.settled + self.settling(),
             returned: self.counters.returned,
             discarded: self.counters.discarded,
             purged: self.counters.purged,

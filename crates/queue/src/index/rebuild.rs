@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{DeliveryIndex, GroupBacklog, Matcher, Table, matcher::owner_of};
-use crate::{consumers::Consumers, lanes::Lanes, number, queue::Queue};
+use crate::{Garbage, consumers::Consumers, lanes::Lanes, number, queue::Queue};
 
 impl DeliveryIndex {
     /// Derives the private fields. No match key is pending afterwards.
@@ -36,20 +36,20 @@ impl DeliveryIndex {
 
     /// Returns the ready messages, and drops their labels and those of `unlabelled`. Takes time in the number of these messages or
     /// of the ones that are not ready, whichever is less.
-    pub(crate) fn purge(&mut self, unlabelled: &Lanes, consumers: &Consumers) -> Lanes {
+    pub(crate) fn purge(&mut self, unlabelled: &Lanes, consumers: &Consumers, garbage: &mut Garbage) -> Lanes {
         let ready = std::mem::take(&mut self.ready);
         if ready.messages() + unlabelled.messages() < number::count(self.not_ready.len()) {
             Lanes::in_order([&ready, unlabelled], 0).for_each(|message| self.forget(message.position));
             self.clear_pending();
         } else {
             self.not_ready.rewrite(|position, state| (!unlabelled.has(position)).then_some(*state));
-            self.forget_ready(consumers);
+            self.forget_ready(consumers, garbage);
         }
         ready
     }
 
     /// Drops the labels of all ready messages, in time that does not depend on their number.
-    fn forget_ready(&mut self, consumers: &Consumers) {
+    fn forget_ready(&mut self, consumers: &Consumers, garbage: &mut Garbage) {
         let labelled = std::mem::take(&mut self.labelled);
         let match_keys = std::mem::take(&mut self.match_keys);
         let backlogs = std::mem::take(&mut self.group_backlogs);
@@ -62,21 +62,23 @@ impl DeliveryIndex {
                 self.group_backlogs.insert(row.group, *backlog);
             }
         }
+        let derived = (std::mem::take(&mut self.behind_heads), std::mem::take(&mut self.matcher));
+        garbage.add(labelled.len(), (labelled, match_keys, backlogs, derived));
         self.rebuild(consumers);
     }
 
     /// Changes the fairness of ordered groups, which keep their owners. Returns the ready messages, to be labelled anew.
     pub(crate) fn set_fair(&mut self, is_fair: bool, consumers: &Consumers) -> Lanes {
         self.is_fair = is_fair;
-        self.unlabel_ready(consumers)
+        self.unlabel_ready(consumers, &mut Garbage::default())
     }
 
     /// Returns the ready messages, to be labelled anew.
-    pub(crate) fn unlabel_ready(&mut self, consumers: &Consumers) -> Lanes {
+    pub(crate) fn unlabel_ready(&mut self, consumers: &Consumers, garbage: &mut Garbage) -> Lanes {
         // Neither the job in flight nor a returned message may overtake them.
         self.round.number += 1;
         self.version += 1;
-        self.forget_ready(consumers);
+        self.forget_ready(consumers, garbage);
         std::mem::take(&mut self.ready)
     }
 

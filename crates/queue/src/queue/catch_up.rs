@@ -69,6 +69,11 @@ impl Queue {
         batches.filter(|batch| batch.fate == Fate::Purged).flat_map(|batch| batch.messages.messages())
     }
 
+    /// Returns the number of acknowledged messages that are still in batches.
+    pub(crate) fn settling(&self) -> u64 {
+        self.count_batched(|fate| matches!(fate, Fate::GivenUp { kind: SettlementKind::Settle, .. }))
+    }
+
     fn count_batched(&self, is_counted: impl Fn(Fate) -> bool) -> u64 {
         let batches = self.behind.iter().flat_map(|behind| &behind.batches);
         batches.filter(|batch| is_counted(batch.fate)).map(|batch| batch.messages.count()).sum()
@@ -187,6 +192,12 @@ impl Queue {
         let next = (batch.fate, batch.messages.pop()?);
         if batch.messages.count() == 0 {
             batches.pop_front();
+        }
+        if batches.is_empty()
+            && let Some(index) = &mut self.index
+        {
+            // It has forgotten whom to serve while deliveries were halted.
+            index.mark_all_pending();
         }
         Some(next)
     }

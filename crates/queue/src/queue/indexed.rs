@@ -116,7 +116,7 @@ impl Queue {
             let is_cheap =
                 number::count(index.not_ready.len()) <= FORGOTTEN_MAX || !work.format.has(Capability::BoundedCommands);
             if !buried.is_empty() && index.stale_labels() > FORGOTTEN_MAX && is_cheap {
-                self.lanes.absorb(index.unlabel_ready(&self.consumers));
+                self.lanes.absorb(index.unlabel_ready(&self.consumers, work.garbage));
             }
             buried.drain(..).for_each(|position| index.forget(position));
         }

@@ -89,7 +89,7 @@ impl Queue {
             messages.add_delayed(self.delayed.take());
         }
         purged += self.purge_delayed(work);
-        let labelled = self.index.as_mut().map(|index| index.purge(&self.lanes, &self.consumers));
+        let labelled = self.index.as_mut().map(|index| index.purge(&self.lanes, &self.consumers, work.garbage));
         for mut lanes in labelled.into_iter().chain([std::mem::take(&mut self.lanes)]) {
             if is_large {
                 messages.add_ready(lanes);

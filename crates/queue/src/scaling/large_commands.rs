@@ -312,3 +312,41 @@ fn a_session_ends_in_steps_and_no_command_finds_it_in_a_queue() {
     });
     assert!(small == large && small < 4000, "one entry ended it in {small} and {large} queues");
 }
+
+#[test]
+fn a_large_acknowledgement_is_seen_at_once_and_deliveries_go_on_after_it() {
+    let grouping = Some(Box::new(Grouping { is_fair: true, ..Grouping::default() }));
+    let mut group = in_steps(QueueConfig { grouping, ..QueueConfig::default() });
+    group.publish_labelled(20_000, |position| position % 3);
+    group.attach(1, |_| prefetch(15_000));
+    group.run(1, Command::Settle { queue: QUEUE, number: 1, ranges: everything() });
+    assert_eq!((group.stats().unacked, group.stats().settled), (0, 15_000));
+    let delivered_before = group.stats().delivered;
+    finish(&mut group);
+    assert_eq!((delivered_before, group.stats().delivered), (15_000, 20_000));
+}
+
+#[test]
+fn a_snapshot_is_whole_while_a_session_is_to_end_in_a_queue_that_has_ended() {
+    let mut group = in_steps(QueueConfig { auto_delete: true, ..QueueConfig::default() });
+    let queues = || (2..4000).map(QueueId);
+    group.apply(0, queues().map(|queue| Command::CreateQueue { queue, config: QueueConfig::default() }).collect(), 0);
+    group.publish(1, |_| EnqueueOptions::default());
+    group.run(2, Command::Get { queue: QUEUE, no_ack: false });
+    let attach = |queue| Command::Attach { queue, number: 1, options: prefetch(1) };
+    group.apply(1, queues().chain([QUEUE]).map(attach).collect(), 0);
+    group.run(0, Command::NodeDown { node: NodeId(1), boot: 1, sessions_up_to: 2 });
+    assert!(group.machine.has_ended(QUEUE) && group.machine.closing.keys().any(|(queue, _)| *queue == QUEUE));
+    finish(&mut group);
+}
+
+#[test]
+fn the_labels_of_a_long_queue_are_left_to_the_host() {
+    let delete = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false };
+    let filled = grouped(STEP_MESSAGES, 5);
+    for command in [Command::Purge { queue: QUEUE }, delete] {
+        let mut group = Group { machine: filled.machine.clone(), now: filled.now };
+        group.run(0, command);
+        assert!(group.machine.take_garbage().is_some() && group.machine.take_garbage().is_none());
+    }
+}
