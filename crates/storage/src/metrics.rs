@@ -23,6 +23,7 @@ const BLOB_GARBAGE: &str = "quorate_storage_blob_garbage_bytes";
 const BLOB_FILES: &str = "quorate_storage_blob_files_bytes";
 const TABLE_FILES: &str = "quorate_storage_table_files_bytes";
 const MEMTABLES: &str = "quorate_storage_memtable_bytes";
+const BLOCK_CACHE: &str = "quorate_storage_block_cache_bytes";
 const FREE: &str = "quorate_storage_disk_free_bytes";
 const NEEDED: &str = "quorate_storage_disk_needed_bytes";
 const SET_ASIDE: &str = "quorate_storage_stores_set_aside";
@@ -58,6 +59,7 @@ pub const METRICS: &[Metric] = &[
         Unit::Bytes,
         "Memory used by memtables, which hold data not yet flushed to table or blob files",
     ),
+    Metric::gauge(BLOCK_CACHE, Unit::Bytes, "Memory used by the cache of table files, at most 32 MiB"),
     Metric::gauge(FREE, Unit::Bytes, "Free space of the file system that holds the data directory"),
     Metric::gauge(NEEDED, Unit::Bytes, "Disk space that the store needs to write out the data it has already accepted"),
     Metric::gauge(
@@ -124,6 +126,7 @@ pub(crate) fn publish(statistics: &StorageStatistics, space: Option<Space>, data
     gauge!(BLOB_FILES).set(float(statistics.blob_files_bytes));
     gauge!(TABLE_FILES).set(float(statistics.table_files_bytes));
     gauge!(MEMTABLES).set(float(statistics.memtable_bytes));
+    gauge!(BLOCK_CACHE).set(float(statistics.block_cache_bytes));
     if let Some(space) = space {
         gauge!(FREE).set(float(space.free));
         gauge!(NEEDED).set(float(space.needed));

@@ -32,6 +32,8 @@ pub struct StorageStatistics {
     pub table_files_bytes: u64,
     /// Memory that holds data which is not in table files yet.
     pub memtable_bytes: u64,
+    /// Memory that holds blocks which were read from table files.
+    pub block_cache_bytes: u64,
 }
 
 impl RocksStore {
@@ -84,6 +86,8 @@ impl Disk {
             blob_files_bytes: sum(c"rocksdb.total-blob-file-size"),
             table_files_bytes: sum(c"rocksdb.total-sst-files-size"),
             memtable_bytes: self.unflushed_bytes(),
+            // All families share the cache.
+            block_cache_bytes: self.property(self.families().body, c"rocksdb.block-cache-usage"),
         }
     }
 }

@@ -60,8 +60,8 @@ pub(super) fn database(
     db.set_stats_dump_period_sec(600);
     // RocksDB's own log, in the data folder.
     db.set_log_level(LogLevel::Info);
-    db.set_max_log_file_size(16 * MIB);
-    db.set_keep_log_file_num(4);
+    db.set_max_log_file_size(512 * KIB);
+    db.set_keep_log_file_num(3);
     db.enable_statistics();
     db.set_statistics_level(StatsLevel::ExceptHistogramOrTimers);
     if tolerance != Tolerance::None {
