@@ -282,8 +282,10 @@ async fn open(app: &App, caller: &Caller, peer: &Peer, vhost: &ShortStr) -> Resu
         return Err(Failure::bad_request(why));
     };
     // The last round of a planned switch is taken of a drained cluster, and would lack what clients do after it.
-    if is_drained(app.broker.read_metadata().cluster()) {
-        return Err(Failure::unavailable("all nodes are drained, so the cluster takes no clients: undrain one"));
+    if crate::last_backup::round_ms(app).is_some() && is_drained(app.broker.read_metadata().cluster()) {
+        return Err(Failure::unavailable(
+            "all nodes are drained for a switch to the standby: undrain one to go on here",
+        ));
     }
     app.broker.open_client_as(user, caller.identity.clone(), peer.address, vhost).await.map_err(failed)
 }
