@@ -116,6 +116,18 @@ class Cluster(Broker):
             process.send_signal(signal.SIGCONT)
             self.processes[name] = process
 
+    def series(self, name: str) -> list[tuple[str, float]]:
+        """Returns a node's metrics: the name and value of each series."""
+        with contextlib.closing(http.client.HTTPConnection(HOST, self.ports[name]["http"], TIMEOUT_S)) as connection:
+            connection.request("GET", "/metrics")
+            lines = connection.getresponse().read().decode().splitlines()
+        samples = (line.rsplit(" ", 1) for line in lines if line[:1].isalpha())
+        return [(key.split("{")[0], float(value)) for key, value in samples]
+
+    def total(self, name: str, metric: str) -> float:
+        """Returns the sum of a node's series of one metric."""
+        return sum(value for key, value in self.series(name) if key == metric)
+
     def login(self) -> list[str]:
         return ["--node", f"{HOST}:{self.http}", "--user", "guest", "--password", "guest"]
 

@@ -15,7 +15,6 @@ import socket
 import statistics
 import sys
 import time
-import urllib.request
 from pathlib import Path
 
 import pika
@@ -28,6 +27,10 @@ HOUR_NS = 3600 * 10**9
 # The wall clock gains an hour in each round. After this many rounds, one node is restarted.
 ROUNDS_PER_RESTART = 8
 ROUND_S = 9.0
+# The node that is measured. It is never restarted, so that a leak adds up.
+OLD = "n1"
+# Caches and histories fill during these rounds.
+UNJUDGED_ROUNDS = 24
 GROWTH_MAX = 1.05
 QUORUM = {"x-queue-type": "quorum"}
 # Data that only waits: bodies small enough to lie in RocksDB's tables, and more busy queues than have a history.
@@ -42,7 +45,10 @@ class Soak:
     """The cluster, its clock, and the load."""
 
     def __init__(self, folder: Path, shim: Path) -> None:
-        self.cluster = Cluster(folder, 3, "storage.scrub_interval_hours = 1")
+        # The timer of checkpoints does not follow the wall clock.
+        self.cluster = Cluster(folder, 3, "storage.scrub_interval_hours = 1\nstorage.checkpoint_entries = 1000")
+        (folder / "empty").mkdir()
+        self.empty = Cluster(folder / "empty", 1)
         self.mqtt = {name: next(PORTS) for name in self.cluster.ports}
         for name, port in self.mqtt.items():
             with (folder / f"{name}.toml").open("a") as settings:
@@ -85,6 +91,12 @@ class Soak:
             channel.queue_declare("groups", durable=True, arguments=QUORUM | {"x-message-groups": "ordered"})
             retention = {"x-queue-type": "stream", "x-max-age": "4h", "x-stream-max-segment-size-bytes": 50_000}
             channel.queue_declare("stream", durable=True, arguments=retention)
+        # A large state is seldom written, and the last checkpoint may lack some of these queues.
+        before = self.checkpoint_bytes()
+        for number in range(500):
+            self.cluster.api("PUT", "global-parameters/filler", {"value": f"{number:4000}"})
+        self.cluster.api("DELETE", "global-parameters/filler")
+        until(lambda: self.checkpoint_bytes() != before, "a checkpoint of the metadata")
 
     def churn(self) -> None:
         """Makes one of each thing under a new name, uses it, and deletes it or leaves it to expire."""
@@ -149,45 +161,78 @@ class Soak:
                 assert answer != 0xE0, f"the device was disconnected: {reader.read(length)!r}"
                 reader.read(length)
 
-    def run_round(self) -> None:
-        begun = time.monotonic()
+    def run_round(self) -> Sample:
+        """Lets an hour pass, and measures the old node."""
+        begun, before = time.monotonic(), self.written_bytes()
         self.churn()
         self.rounds += 1
         self.offset_ns.value += HOUR_NS
+        restart = self.restart() if self.rounds % ROUNDS_PER_RESTART == 0 else {}
         time.sleep(max(1.0, begun + ROUND_S - time.monotonic()))
+        process = self.process(OLD)
+        return restart | {
+            # The block cache has a fixed size, and fills only as the scrubs go by.
+            "heap_kib": field(process / "status", "RssAnon") - self.storage("block_cache_bytes") / 1024,
+            "descriptors": len(list((process / "fd").iterdir())),
+            "threads": field(process / "status", "Threads"),
+            "disk_bytes": sum(map(allocated, (self.cluster.folder / OLD).rglob("*"))),
+            "written_bytes": self.written_bytes() - before,
+            "metric_series": len(self.cluster.series(OLD)),
+            "checkpoint_bytes": self.checkpoint_bytes(),
+        }
 
-    def restart_and_measure(self) -> Sample:
-        """Measures the node that has run longest, and restarts it: every other time by a kill."""
+    def restart(self) -> Sample:
+        """Restarts one of the other nodes: every other time by a kill."""
         turn = self.rounds // ROUNDS_PER_RESTART
-        name = f"n{turn % 3 + 1}"
-        sample = self.measure(name)
-        if turn % 2:
+        name = f"n{2 + turn % 2}"
+        if turn // 2 % 2:
             self.cluster.kill(name)
         else:
             self.cluster.stop(name)
         self.start(name)
-        return sample | {"restart_cpu_s": cpu_s(self.cluster.processes[name].pid)}
+        return {"restart_cost": cpu_ns(self.process(name)) / self.empty_start_ns()}
 
-    def measure(self, name: str) -> Sample:
-        process = Path(f"/proc/{self.cluster.processes[name].pid}")
-        port = self.cluster.ports[name]["http"]
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://{HOST}:{port}/metrics", timeout=60) as page:
-            series = [line.rsplit(" ", 1) for line in page.read().decode().splitlines() if line[:1].isalpha()]
+    def empty_start_ns(self) -> float:
+        """Returns the CPU time in which an empty node starts now. On a busy machine the same work takes twice as long."""
+        times = []
+        for _ in range(3):
+            shutil.rmtree(self.empty.folder / "n1", ignore_errors=True)
+            self.empty.start()
+            times.append(cpu_ns(Path(f"/proc/{self.empty.processes['n1'].pid}")))
+            self.empty.kill()
+        return statistics.fmean(times)
 
-        def total(metric: str) -> float:
-            return sum(float(value) for key, value in series if key.split("{")[0] == metric)
+    def process(self, name: str) -> Path:
+        return Path(f"/proc/{self.cluster.processes[name].pid}")
 
-        return {
-            "heap_kib": field(process / "status", "RssAnon"),
-            "descriptors": len(list((process / "fd").iterdir())),
-            "threads": field(process / "status", "Threads"),
-            "disk_bytes": sum(map(allocated, (self.cluster.folder / name).rglob("*"))),
-            "written_bytes": field(process / "io", "write_bytes"),
-            "compacted_bytes": total("quorate_storage_compaction_write_bytes_total"),
-            "metric_series": len(series),
-            "checkpoint_bytes": total("quorate_replication_checkpoint_bytes"),
-        }
+    def storage(self, metric: str) -> float:
+        return self.cluster.total(OLD, f"quorate_storage_{metric}")
+
+    def written_bytes(self) -> float:
+        """Returns RocksDB's count. The kernel's has a whole folio for each small write."""
+        return sum(self.storage(f"{by}_bytes_total") for by in ("wal", "flush", "compaction_write"))
+
+    def checkpoint_bytes(self) -> float:
+        return self.cluster.total(OLD, "quorate_replication_checkpoint_bytes")
+
+    def share_rewritten(self) -> float:
+        """Returns the share of the waiting messages that compactions write because an hour has passed."""
+        with self.connect() as connection:
+            channel = confirming(connection)
+            channel.queue_declare("flushing", durable=True, arguments=QUORUM)
+            compacted = [self.compacted_after(channel, hours) for hours in (0, 0, 0, 1, 1)]
+            channel.queue_delete("flushing")
+        return (min(compacted[3:]) - min(compacted[1:3])) / (WAITING_MESSAGES * WAITING_SIZE)
+
+    def compacted_after(self, channel: BlockingChannel, hours: int) -> float:
+        """Returns what compactions write around the next flush, at which RocksDB looks at the age of its files."""
+        self.offset_ns.value += hours * HOUR_NS
+        flushed, compacted = self.storage("flush_bytes_total"), self.storage("compaction_write_bytes_total")
+        while self.storage("flush_bytes_total") == flushed:
+            channel.basic_publish("", "flushing", bytes(1 << 20))
+            time.sleep(0.2)
+        time.sleep(6)
+        return self.storage("compaction_write_bytes_total") - compacted
 
     def share_with_history(self) -> float:
         """Returns the share of some busy queues whose past was kept, although nobody has asked for it."""
@@ -221,23 +266,28 @@ def allocated(file: Path) -> int:
     return 0
 
 
-def cpu_s(process: int) -> float:
-    user, system = Path(f"/proc/{process}/stat").read_text().rsplit(")", 1)[1].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+def cpu_ns(process: Path) -> int:
+    total = 0
+    for thread in (process / "task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            total += int((thread / "schedstat").read_text().split()[0])
+    return total
 
 
-def judge(samples: list[Sample], share_with_history: float) -> list[tuple[bool, str]]:
+def means(samples: list[Sample]) -> Sample:
+    names = sorted({name for sample in samples for name in sample})
+    return {name: round(statistics.fmean(one[name] for one in samples if name in one), 3) for name in names}
+
+
+def judge(samples: list[Sample], share_rewritten: float, share_with_history: float) -> list[tuple[bool, str]]:
     """Compares the first third of the samples with the last. Two costs that have no slope have a bound."""
     third = len(samples) // 3
-    verdicts = []
-    for name in samples[0]:
-        first, last = (
-            statistics.fmean(sample[name] for sample in part) for part in (samples[:third], samples[-third:])
-        )
-        verdicts.append((last <= first * GROWTH_MAX, f"{name} does not grow: {first:,.2f}, then {last:,.2f}"))
-    hours = 3 * ROUNDS_PER_RESTART
-    rewritten = statistics.fmean(one["compacted_bytes"] for one in samples) / hours / (WAITING_MESSAGES * WAITING_SIZE)
-    verdicts.append((rewritten < 0.1, f"waiting messages stay where they are: {rewritten:.1%} of them written an hour"))
+    first, last = means(samples[:third]), means(samples[-third:])
+    verdicts = [
+        (0 < last[name] <= before * GROWTH_MAX, f"{name} does not grow: {before:,.2f}, then {last[name]:,.2f}")
+        for name, before in first.items()
+    ]
+    verdicts.append((share_rewritten < 0.25, f"waiting messages stay: {share_rewritten:.0%} are written in an hour"))
     is_bounded = share_with_history < 1.5 * HISTORIES_MAX / BUSY_QUEUES
     verdicts.append((is_bounded, f"histories are bounded: {share_with_history:.0%} of {BUSY_QUEUES} queues have one"))
     return verdicts
@@ -257,21 +307,22 @@ def main() -> int:
     try:
         soak.start(*soak.cluster.ports)
         soak.fill()
-        while time.monotonic() < end or len(samples) < 6:
-            for _ in range(ROUNDS_PER_RESTART):
-                soak.run_round()
-            samples.append(soak.restart_and_measure())
-            print(f"day {soak.rounds / 24:.1f}: {json.dumps(samples[-1])}", flush=True)
+        share_rewritten = soak.share_rewritten()
+        print(f"{share_rewritten:.0%} of the waiting messages are written in an hour", flush=True)
+        while time.monotonic() < end or soak.rounds < UNJUDGED_ROUNDS + 3 * ROUNDS_PER_RESTART:
+            samples.append(soak.run_round())
+            if soak.rounds % 24 == 0:
+                print(f"day {soak.rounds // 24}: {json.dumps(means(samples[-24:]))}", flush=True)
         # A history has only the last hour, so the clock now runs as it is.
         for _ in range(8):
             with soak.connect() as connection:
                 confirming(connection).basic_publish("amq.fanout", "", b"x")
             soak.offset_ns.value += HOUR_NS // 30
             time.sleep(6)
-        # The first three samples are of nodes that have not run a whole turn.
-        verdicts = judge(samples[3:], soak.share_with_history())
+        verdicts = judge(samples[UNJUDGED_ROUNDS:], share_rewritten, soak.share_with_history())
     finally:
         soak.cluster.kill()
+        soak.empty.kill()
     for holds, what in verdicts:
         print(f"{'ok' if holds else 'not ok'} - {what}")
     return 0 if all(holds for holds, _ in verdicts) else 1

@@ -44,6 +44,8 @@ enum Task {
     Faults(faults::FaultsArgs),
     /// Weeks of churn on three nodes with a fast clock; fails if anything grows
     Soak(xtask::soak::SoakArgs),
+    /// Operations on three nodes with a million bindings and ten million messages; fails if one holds up others
+    Size(xtask::soak::SizeArgs),
     /// Nodes, clients, a network and disks that fail, all from one seed
     Sim(sim::SimArgs),
     /// The Helm chart: what it renders, and its pods as processes of this machine
@@ -69,6 +71,7 @@ fn main() -> ExitCode {
         Task::Openstack(args) => openstack::run(args),
         Task::Faults(args) => faults::run(&args),
         Task::Soak(args) => xtask::soak::run(&args),
+        Task::Size(args) => xtask::soak::run_size(&args),
         Task::Sim(args) => sim::run(&args),
         Task::Chart(args) => chart::run(&args),
         Task::Fuzz(args) => fuzz::run(&args),

@@ -1,13 +1,17 @@
-//! `cargo xtask soak`: ages a cluster of three nodes, and fails if anything grows. The load is `cluster-tests/links/soak.py`.
+//! `cargo xtask soak` ages a cluster of three nodes, and `cargo xtask size` makes one large. Their loads are in `cluster-tests/links`.
 
-use std::{path::PathBuf, process::Command};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use anyhow::Result;
 
 use crate::{cargo, faults, paths, python, shell};
 
-/// The offset of the nodes' ports from those of the other tests in that folder.
-const PORT_OFFSET: &str = "3400";
+/// The offsets of the nodes' ports from those of the other tests in that folder.
+const SOAK_PORT_OFFSET: &str = "3400";
+const SIZE_PORT_OFFSET: &str = "3500";
 
 /// The length and the subject of a soak.
 #[derive(Clone, Debug, clap::Args)]
@@ -20,23 +24,45 @@ pub struct SoakArgs {
     broker: Option<PathBuf>,
 }
 
+/// The subject of the size test.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SizeArgs {
+    /// A broker to test, instead of building one
+    #[arg(long)]
+    broker: Option<PathBuf>,
+}
+
 /// Runs the soak, and prints its samples and verdicts.
 ///
 /// # Errors
 /// When something cannot be built or installed, or a figure grows.
 pub fn run(args: &SoakArgs) -> Result<()> {
     let root = paths::root()?;
-    let broker = match &args.broker {
-        Some(broker) => broker.clone(),
-        None => cargo::build_broker(&root)?,
-    };
-    let folder = root.join("target/soak");
-    // Other builds may replace these files while the nodes are restarted.
-    let (own_broker, shim) = (folder.join(cargo::BROKER), folder.join("shim.so"));
-    cargo::copy_executable(&broker, &own_broker)?;
+    let mut soak = load(&root, "soak", args.broker.as_deref(), SOAK_PORT_OFFSET)?;
+    let shim = root.join("target/soak/shim.so");
     cargo::copy_executable(&faults::build_shim(&root)?, &shim)?;
-    let mut soak = Command::new(python::environment(&paths::cache()?.join("soak"), &["pika==1.3.2"])?);
-    soak.arg("-B").arg(root.join("cluster-tests/links/soak.py")).args(["--minutes", &args.minutes.to_string()]);
-    soak.arg("--folder").arg(folder.join("nodes")).arg("--shim").arg(shim);
-    shell::run(soak.env("QUORATE_BINARY", own_broker).env("PORT_OFFSET", PORT_OFFSET))
+    shell::run(soak.args(["--minutes", &args.minutes.to_string()]).arg("--shim").arg(shim))
+}
+
+/// Runs the size test, and prints a verdict for each operation.
+///
+/// # Errors
+/// When something cannot be built or installed, or an operation holds up a Raft thread.
+pub fn run_size(args: &SizeArgs) -> Result<()> {
+    shell::run(&mut load(&paths::root()?, "size", args.broker.as_deref(), SIZE_PORT_OFFSET)?)
+}
+
+fn load(root: &Path, name: &str, broker: Option<&Path>, port_offset: &str) -> Result<Command> {
+    let broker = match broker {
+        Some(broker) => broker.to_owned(),
+        None => cargo::build_broker(root)?,
+    };
+    let folder = root.join("target").join(name);
+    // Other builds may replace the file while the nodes are restarted.
+    let own_broker = folder.join(cargo::BROKER);
+    cargo::copy_executable(&broker, &own_broker)?;
+    let mut load = Command::new(python::environment(&paths::cache()?.join("soak"), &["pika==1.3.2"])?);
+    load.arg("-B").arg(root.join(format!("cluster-tests/links/{name}.py"))).arg("--folder").arg(folder.join("nodes"));
+    load.env("QUORATE_BINARY", own_broker).env("PORT_OFFSET", port_offset);
+    Ok(load)
 }

@@ -252,6 +252,11 @@ impl Machine for ShardMachine {
             decode(batch).expect("a committed entry has the layout of a version this node knows");
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
+        if let Some(garbage) = self.queues.take_garbage()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            runtime.spawn_blocking(move || drop(garbage));
+        }
         self.replies.record_and_fill(&chunks, &mut outcome.replies);
         if !self.queues.has(Capability::TimeoutNotices) {
             self.timeouts.record(&outcome.cancelled);
