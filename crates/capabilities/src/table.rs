@@ -135,6 +135,8 @@ table! {
     }
     level(11) => {
         TypedRequests: "typed requests between nodes";
+        NamedRecords: "deliveries that name records of the receiver's replica";
+        Lanes: "a connection for the appends of each Raft thread";
     }
     level(10) => {
         BodyRepair: "repairing message bodies",

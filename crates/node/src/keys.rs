@@ -121,7 +121,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "cluster.shards",
-        "Number of shard groups in a new cluster; 0: each founding node adds one per CPU core, at least 2 and at most 8, and groups are added when nodes join",
+        "Number of shard groups in a new cluster; 0: each founding node adds one per CPU core, at least 2 and at most 32, and groups are added when nodes join",
     ),
     key("cluster.heartbeat_ms", "Raft heartbeat interval, in milliseconds; doubled while a group is idle"),
     key("cluster.election_min_ms", "Minimum Raft election timeout, in milliseconds"),

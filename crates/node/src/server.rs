@@ -255,7 +255,8 @@ fn for_serving(
     files: OpenFiles,
 ) -> replication::Config {
     let mut settings = replication_config(config, certificates);
-    settings.environment.network = Arc::new(network(config, certificates).accepting(files.peers));
+    settings.environment.network =
+        Arc::new(network(config, certificates).accepting(files.peers).on_threads(threads.clone()));
     settings.environment.threads = threads;
     settings
 }

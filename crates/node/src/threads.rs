@@ -11,8 +11,8 @@ use tokio::runtime::{Builder, Runtime};
 
 /// With this variable tokio chooses the number of workers itself, and they serve clients and groups.
 const TOKIO_VARIABLE: &str = "TOKIO_WORKER_THREADS";
-/// One of this many workers is for groups.
-const WORKERS_PER_GROUP_THREAD: usize = 4;
+/// There is a thread for groups for this many cores: the workers, and the one that is left to the store.
+const CORES_PER_GROUP_THREAD: usize = 4;
 
 /// The runtimes for clients and replication.
 pub(crate) struct MessageThreads {
@@ -51,7 +51,7 @@ fn workers(threads: u8, cores: usize) -> usize {
 }
 
 fn group_threads(workers: usize) -> usize {
-    if workers == 1 { 0 } else { (workers / WORKERS_PER_GROUP_THREAD).max(1) }
+    if workers == 1 { 0 } else { ((workers + 1) / CORES_PER_GROUP_THREAD).max(1) }
 }
 
 #[cfg(test)]
@@ -69,6 +69,6 @@ mod tests {
             let threads = MessageThreads::start(threads).unwrap();
             (threads.clients.metrics().num_workers(), threads.groups.len())
         };
-        assert_eq!([1, 2, 7, 8].map(split), [(1, 0), (1, 1), (6, 1), (6, 2)]);
+        assert_eq!([1, 2, 6, 7, 15].map(split), [(1, 0), (1, 1), (5, 1), (5, 2), (11, 4)]);
     }
 }

@@ -74,9 +74,9 @@ impl Config {
     }
 }
 
-/// Returns how many shard groups this machine adds to a new cluster: one for each core, but at least 2 and at most 8.
+/// Returns how many shard groups this machine adds to a new cluster: one for each core, but at least 2 and at most 32.
 pub fn shards_for_cores() -> u32 {
-    let cores = std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8);
+    let cores = std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 32);
     u32::try_from(cores).unwrap_or(2)
 }
 

@@ -48,6 +48,11 @@ pub trait Network: fmt::Debug + Send + Sync + 'static {
     /// Connects to another node.
     fn connect(&self, endpoint: Endpoint) -> BoxFuture<Result<Channel, Error>>;
 
+    /// Connects to the Raft thread at that position of another node, if the network can choose one.
+    fn connect_lane(&self, endpoint: Endpoint, _lane: u8) -> BoxFuture<Result<Channel, Error>> {
+        self.connect(endpoint)
+    }
+
     /// Returns a channel that connects when it is first used, and again after its connection broke.
     fn connect_lazily(&self, endpoint: &Endpoint) -> Channel;
 

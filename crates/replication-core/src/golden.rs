@@ -15,7 +15,7 @@ use types::{Blob, BlobBuilder, GroupId, RecordParts, Timestamp};
 use crate::{
     log_codec::{self, log_id},
     peers::wire,
-    raft::batcher,
+    raft::batcher::{self, Submission},
     raft_types::{Batch, Entry, Membership, SnapshotMeta, StoredMembership, Vote},
 };
 
@@ -154,7 +154,7 @@ fn messages_between_nodes_are_written_and_read_as_ever() {
 
 #[test]
 fn a_submission_that_may_wait_is_written_as_ever() {
-    let submission = Submission::new(Bytes::from_static(b"chunk"), types::Blob::default());
+    let submission = Submission::new(Bytes::from_static(b"chunk"), Blob::default());
     let submit = Submission { deferrable_in: vec![types::QueueId(5)], ..submission }.into_wire(GroupId(4));
     let kept = golden("deferrable-submit.bin", &submit.encode_to_vec());
     assert_eq!(p::Message::decode(kept).unwrap(), submit);

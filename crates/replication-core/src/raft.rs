@@ -6,6 +6,7 @@
 pub mod batcher;
 pub mod cache_budget;
 pub(crate) mod checkpoints;
+pub(crate) mod copies;
 pub(crate) mod entry_cache;
 mod follower;
 pub mod group;

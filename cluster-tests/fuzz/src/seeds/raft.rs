@@ -99,6 +99,7 @@ fn deliver() -> Kind {
         has_more,
         lost,
         interrupted,
+        named: None,
     })
 }
 

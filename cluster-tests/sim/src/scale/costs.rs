@@ -21,6 +21,11 @@ const QUEUES_PER_NODE: usize = 10;
 /// The mean pause of each node's publisher. All three send 100 messages a second.
 const PAUSE: Duration = Duration::from_millis(30);
 
+const LARGE_MESSAGES: u32 = 40;
+const LARGE_BYTES: usize = 100_000;
+/// One to the leader, and one to each follower (ADR 0082).
+const BYTES_BETWEEN_NODES_MAX: f64 = 3.1;
+
 /// The number of finished messages or calls.
 type Done = Rc<Cell<u32>>;
 
@@ -70,7 +75,40 @@ pub(crate) fn check() -> Result<bool> {
         all_hold &= holds;
     }
     all_hold &= on_own_thread(commits::check)?;
-    Ok(all_hold)
+    let bytes = on_own_thread(bytes_between_nodes)?;
+    let holds = bytes <= BYTES_BETWEEN_NODES_MAX;
+    println!(
+        "{} - a byte from one follower to the other takes {bytes:.2} bytes between nodes",
+        if holds { "ok" } else { "not ok" }
+    );
+    Ok(all_hold && holds)
+}
+
+/// Returns the bytes between the nodes for each byte of a message whose publisher and consumer are on the two followers.
+fn bytes_between_nodes() -> Result<f64> {
+    let mut cluster = Cluster::start(NODES.try_into()?, Checkpoints::default())?;
+    cluster.vary_syncs();
+    cluster.run(0, async |node| {
+        let mut client = Client::connect(&node.broker).await.map_err(failed)?;
+        client.declare("large", FieldTable::default()).await.map_err(failed)
+    })?;
+    let consumer = subscribe(&mut cluster, 2, vec!["large".to_owned()])?;
+    let mut publisher = subscribe(&mut cluster, 1, Vec::new())?;
+    let done = Done::default();
+    let counted = Rc::clone(&done);
+    spawn(&mut cluster, 2, consume(consumer, move |_| counted.set(counted.get() + 1)))?;
+    let traffic = cluster.count(|cluster| {
+        spawn(cluster, 1, async move {
+            for _ in 0..LARGE_MESSAGES {
+                publisher.publish("large", &"x".repeat(LARGE_BYTES));
+                publisher.hear(ANSWER_TIMEOUT).await?;
+            }
+            Ok(())
+        })?;
+        cluster.wait(Duration::from_secs(2))
+    })?;
+    anyhow::ensure!(done.get() == LARGE_MESSAGES, "{} of {LARGE_MESSAGES} messages were delivered", done.get());
+    Ok(traffic.rate(|_| true).bytes * traffic.seconds / f64::from(LARGE_MESSAGES) / LARGE_BYTES as f64)
 }
 
 fn measure(load: &Load) -> Result<Counts> {

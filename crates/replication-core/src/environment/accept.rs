@@ -10,19 +10,22 @@ use std::{
 };
 
 use futures_util::{StreamExt, stream};
-use telemetry::Seldom;
+use telemetry::{Seldom, TaskKind};
 use tls::HANDSHAKE_TIME_MAX;
 use tokio::{
+    io::AsyncReadExt,
     net::{TcpListener, TcpStream},
-    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
+    runtime::Handle,
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
     time::timeout,
 };
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Error, server::Router};
 
 use super::{
-    Listening,
+    GroupThreads, Listening,
     certificate::PeerStream,
-    tcp::{PeerTls, set_options},
+    tcp::{LANE_MARK, PeerTls, set_options},
 };
 use crate::api::BoxFuture;
 
@@ -35,7 +38,11 @@ pub(super) struct Accepting {
     pub(super) listener: TcpListener,
     pub(super) tls: Option<PeerTls>,
     pub(super) connections_max: usize,
+    pub(super) threads: GroupThreads,
 }
+
+/// Takes a connection to the server of one thread.
+type Lane = mpsc::Sender<PeerStream>;
 
 /// Bounds the open connections, so that they never take the store's file descriptors.
 struct Places {
@@ -60,19 +67,34 @@ impl Places {
 
 impl Listening for Accepting {
     fn serve(self: Box<Self>, router: Router) -> BoxFuture<Result<(), Error>> {
-        let Accepting { listener, tls, connections_max } = *self;
-        let places = Places { free: Arc::new(Semaphore::new(connections_max)), beginning: VecDeque::new() };
+        let Accepting { listener, tls, connections_max, threads } = *self;
+        let free = Arc::new(Semaphore::new(connections_max));
+        let places = Places { free: Arc::clone(&free), beginning: VecDeque::new() };
+        let lanes: Arc<[(Handle, Lane)]> = (1..threads.count())
+            .filter_map(|lane| threads.get(lane))
+            .map(|thread| serve_lane(thread, &router))
+            .collect();
         let accepted =
             stream::unfold((listener, places, Seldom::default()), |(listener, mut places, mut refused)| async move {
                 let connection = next_peer(&listener, &mut refused).await;
                 Some(((connection, places.take().await?), (listener, places, refused)))
             });
         let begun = accepted.map(move |((connection, peer), (place, evicted))| {
-            let begun = begin(connection, peer, tls.clone());
+            // A node can do without lanes, but not without its other links.
+            let takes_lane = free.available_permits() >= connections_max / 2;
+            let (tls, lanes) = (tls.clone(), Arc::clone(&lanes));
+            let begun = async move {
+                let (connection, lane) = sort(connection, &lanes, takes_lane).await?;
+                let stream = begin(connection, peer, tls).await?.holding(place);
+                let Some(lane) = lane else { return Some(stream) };
+                // Its server ends only with the node.
+                lane.send(stream).await.ok();
+                None
+            };
             async move {
                 tokio::select! {
                     biased;
-                    begun = begun => begun.map(|stream| stream.holding(place)),
+                    begun = begun => begun,
                     _ = evicted => None,
                 }
             }
@@ -84,6 +106,42 @@ impl Listening for Accepting {
             router.serve_with_incoming(connections).await
         })
     }
+}
+
+/// Starts the server of a thread. It ends when its sender is dropped.
+fn serve_lane(thread: &Handle, router: &Router) -> (Handle, Lane) {
+    let (lane, connections) = mpsc::channel(1);
+    let serving = router.clone().serve_with_incoming(ReceiverStream::new(connections).map(Ok::<_, io::Error>));
+    let _entered = thread.enter();
+    telemetry::spawn(TaskKind::Background, "peer server of a Raft thread", async move {
+        if let Err(error) = serving.await {
+            tracing::error!(%error, "the server for other nodes failed on one Raft thread, the first takes its appends");
+        }
+    });
+    (thread.clone(), lane)
+}
+
+/// Returns a connection, and the lane that it asks for unless that is on the first thread. Its socket then belongs to that lane's.
+async fn sort(
+    mut connection: TcpStream,
+    lanes: &[(Handle, Lane)],
+    takes_lane: bool,
+) -> Option<(TcpStream, Option<&Lane>)> {
+    let mut mark = [0; 2];
+    timeout(HANDSHAKE_TIME_MAX, connection.peek(&mut mark[..1])).await.ok()?.ok()?;
+    if mark[0] != LANE_MARK {
+        return Some((connection, None));
+    }
+    if !takes_lane {
+        return None;
+    }
+    timeout(HANDSHAKE_TIME_MAX, connection.read_exact(&mut mark)).await.ok()?.ok()?;
+    // The peer may have more threads.
+    let Some(at) = (usize::from(mark[1]) % (lanes.len() + 1)).checked_sub(1) else { return Some((connection, None)) };
+    let (thread, lane) = &lanes[at];
+    let socket = connection.into_std().ok()?;
+    let _entered = thread.enter();
+    Some((TcpStream::from_std(socket).ok()?, Some(lane)))
 }
 
 /// Waits for the first byte of a connection, or its whole handshake.
@@ -153,6 +211,24 @@ mod tests {
         };
         assert!(tokio::join!(places.take(), give_up).0.is_some());
         assert_eq!(kept.try_recv(), Err(oneshot::error::TryRecvError::Empty));
+    }
+
+    #[tokio::test]
+    async fn a_mark_chooses_the_lane_and_is_no_part_of_the_connection() {
+        use tokio::io::AsyncWriteExt;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let lanes = [(); 2].map(|()| (Handle::current(), mpsc::channel(1).0));
+        let sorted = async |first: &[u8], takes_lane| {
+            let mut dialled = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            dialled.write_all(&[first, b"PRI"].concat()).await.unwrap();
+            let (mut connection, lane) = sort(listener.accept().await.unwrap().0, &lanes, takes_lane).await?;
+            assert_eq!(connection.read_u8().await.unwrap(), b'P');
+            Some(lane.and_then(|lane| lanes.iter().position(|(_, known)| known.same_channel(lane))))
+        };
+        assert_eq!(sorted(&[], false).await, Some(None));
+        assert_eq!(sorted(&[LANE_MARK, 2], true).await, Some(Some(1)));
+        assert_eq!(sorted(&[LANE_MARK, 3], true).await, Some(None), "the peer has more threads");
+        assert_eq!(sorted(&[LANE_MARK, 1], false).await, None, "connections are scarce");
     }
 
     #[tokio::test]

@@ -12,9 +12,10 @@ use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
 use parking_lot::Mutex;
 use telemetry::Seldom;
 use tls::Stream;
+use tokio::{io::AsyncWriteExt, net::TcpStream};
 use tonic::codegen::{Service, http::Uri};
 
-use super::tcp::{PeerTls, UNACKED_MAX};
+use super::tcp::{LANE_MARK, PeerTls, UNACKED_MAX};
 
 type BoxError = Box<dyn Error + Send + Sync>;
 
@@ -26,6 +27,7 @@ static FAILED: Mutex<Option<Seldom>> = Mutex::new(None);
 pub(super) struct Connector {
     tcp: HttpConnector,
     tls: Option<PeerTls>,
+    lane: Option<u8>,
 }
 
 impl Connector {
@@ -33,7 +35,19 @@ impl Connector {
         let mut tcp = HttpConnector::new();
         tcp.set_nodelay(true);
         tcp.set_tcp_user_timeout(Some(UNACKED_MAX));
-        Connector { tcp, tls }
+        Connector { tcp, tls, lane: None }
+    }
+
+    pub(super) fn with_lane(self, lane: u8) -> Self {
+        Connector { lane: Some(lane), ..self }
+    }
+
+    async fn open(&mut self, uri: Uri) -> Result<TcpStream, BoxError> {
+        let mut stream = self.tcp.call(uri).await?.into_inner();
+        if let Some(lane) = self.lane {
+            stream.write_all(&[LANE_MARK, lane]).await?;
+        }
+        Ok(stream)
     }
 }
 
@@ -47,17 +61,16 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let connecting = self.tcp.call(uri.clone());
-        let (mut tcp, tls) = (self.tcp.clone(), self.tls.clone());
+        let (mut this, tls) = (self.clone(), self.tls.clone());
         Box::pin(async move {
-            let stream = connecting.await?.into_inner();
+            let stream = this.open(uri.clone()).await?;
             let Some((tls, config)) = tls.and_then(|tls| Some((tls.clone(), tls.identity.client()?))) else {
                 return Ok(TokioIo::new(Stream::Plain(stream)));
             };
             match tls::connect(stream, config, uri.host().unwrap_or_default()).await {
                 Ok(stream) => Ok(TokioIo::new(stream)),
                 Err(error) if tls.is_optional && speaks_no_tls(&error) => {
-                    Ok(TokioIo::new(Stream::Plain(tcp.call(uri).await?.into_inner())))
+                    Ok(TokioIo::new(Stream::Plain(this.open(uri).await?)))
                 }
                 Err(error) => {
                     report(&uri, &error);

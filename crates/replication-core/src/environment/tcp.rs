@@ -7,7 +7,7 @@ use tls::Identity;
 use tokio::net::{TcpListener, TcpStream};
 use tonic::transport::{Channel, Endpoint, Error};
 
-use super::{Listening, Network, accept::Accepting, connect::Connector};
+use super::{GroupThreads, Listening, Network, accept::Accepting, connect::Connector};
 use crate::api::BoxFuture;
 
 /// How long sent bytes may lack the other machine's TCP acknowledgement before the connection is given up. The other
@@ -19,11 +19,15 @@ pub(super) const UNACKED_MAX: Duration = Duration::from_millis(1500);
 /// The connections that are accepted at once, unless the node has fewer file descriptors.
 const CONNECTIONS_MAX: usize = 2048;
 
+/// Begins the connection of a lane, before TLS and HTTP/2. One byte with the position of its thread follows.
+pub(super) const LANE_MARK: u8 = b'Q';
+
 /// The machine's network. The default is without TLS.
 #[derive(Clone, Debug, Default)]
 pub struct Tcp {
     pub(super) tls: Option<PeerTls>,
     connections_max: Option<usize>,
+    threads: GroupThreads,
 }
 
 /// TLS between nodes.
@@ -38,13 +42,19 @@ pub struct PeerTls {
 impl Tcp {
     /// The machine's network, with TLS between nodes.
     pub fn secure(tls: PeerTls) -> Self {
-        Tcp { tls: Some(tls), connections_max: None }
+        Tcp { tls: Some(tls), ..Tcp::default() }
     }
 
     /// Limits the connections that are accepted at once.
     #[must_use]
     pub fn accepting(self, connections_max: usize) -> Self {
         Tcp { connections_max: Some(connections_max), ..self }
+    }
+
+    /// Serves the connections that ask for one of these threads on that thread.
+    #[must_use]
+    pub fn on_threads(self, threads: GroupThreads) -> Self {
+        Tcp { threads, ..self }
     }
 }
 
@@ -54,15 +64,21 @@ impl Network for Tcp {
         Box::pin(async move { endpoint.connect_with_connector(connector).await })
     }
 
+    fn connect_lane(&self, endpoint: Endpoint, lane: u8) -> BoxFuture<Result<Channel, Error>> {
+        let connector = Connector::new(self.tls.clone()).with_lane(lane);
+        Box::pin(async move { endpoint.connect_with_connector(connector).await })
+    }
+
     fn connect_lazily(&self, endpoint: &Endpoint) -> Channel {
         endpoint.connect_with_connector_lazy(Connector::new(self.tls.clone()))
     }
 
     fn listen(&self, address: SocketAddr) -> BoxFuture<io::Result<Box<dyn Listening>>> {
         let (tls, connections_max) = (self.tls.clone(), self.connections_max.unwrap_or(CONNECTIONS_MAX));
+        let threads = self.threads.clone();
         Box::pin(async move {
             let listening: Box<dyn Listening> =
-                Box::new(Accepting { listener: TcpListener::bind(address).await?, tls, connections_max });
+                Box::new(Accepting { listener: TcpListener::bind(address).await?, tls, connections_max, threads });
             Ok(listening)
         })
     }

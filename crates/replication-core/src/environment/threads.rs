@@ -7,7 +7,7 @@ use std::{future::poll_fn, pin::pin};
 use tokio::runtime::Handle;
 use types::GroupId;
 
-/// Runtimes with one worker each. The first also has the connections to other nodes, and the metadata group. Without any, everything
+/// Runtimes with one worker each. Each has connections for its groups' appends. The first has all others, and the metadata group. Without any, everything
 /// runs on the runtime that starts the node.
 #[derive(Clone, Debug, Default)]
 pub struct GroupThreads(Vec<Handle>);
@@ -28,16 +28,24 @@ impl GroupThreads {
         within(self.0.first(), start).await
     }
 
-    /// Runs `start` so that its tasks belong to the thread of a shard group, in a cluster of that many nodes.
-    pub(crate) async fn start_group<F: Future>(&self, group: GroupId, nodes: usize, start: F) -> F::Output {
-        within(self.0.get(position(group, nodes, self.0.len())), start).await
+    /// Runs `start` so that its tasks belong to the thread at that position.
+    pub(crate) async fn start_on<F: Future>(&self, lane: u8, start: F) -> F::Output {
+        within(self.get(lane), start).await
     }
-}
 
-/// Returns the position of a group's thread. The groups that the nodes fill first are beside the connections.
-fn position(group: GroupId, nodes: usize, threads: usize) -> usize {
-    let number = usize::try_from(group.0.saturating_sub(1)).unwrap_or(0);
-    number / nodes.max(1) % threads.max(1)
+    /// Returns the position of a shard group's thread, in a cluster of that many nodes. The groups that the nodes fill first share the first.
+    pub(crate) fn lane_of(&self, group: GroupId, nodes: usize) -> u8 {
+        let number = usize::try_from(group.0.saturating_sub(1)).unwrap_or(0);
+        u8::try_from(number / nodes.max(1) % usize::from(self.count().max(1))).unwrap_or(0)
+    }
+
+    pub(crate) fn count(&self) -> u8 {
+        u8::try_from(self.0.len()).unwrap_or(u8::MAX)
+    }
+
+    pub(crate) fn get(&self, lane: u8) -> Option<&Handle> {
+        self.0.get(usize::from(lane))
+    }
 }
 
 async fn within<F: Future>(runtime: Option<&Handle>, start: F) -> F::Output {
@@ -71,7 +79,7 @@ mod tests {
             name.await.unwrap()
         };
         let caller = Builder::new_current_thread().build().unwrap();
-        let of_group = |id| caller.block_on(threads.start_group(GroupId(id), 3, thread_of_a_task()));
+        let of_group = |id| caller.block_on(threads.start_on(threads.lane_of(GroupId(id), 3), thread_of_a_task()));
         assert_eq!([1, 3, 4, 6, 7].map(of_group), ["a", "a", "b", "b", "a"]);
         assert_eq!(caller.block_on(threads.start_on_first(thread_of_a_task())), "a");
     }

@@ -2,8 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use proto::generated::peer::{Message, message::Kind};
-use types::{GroupId, NodeId};
+use capabilities::Capability;
+use proto::generated::peer::{Deliver, Message, Missed, message::Kind};
+use types::{Blob, GroupId, NodeId};
 
 use super::Host;
 use crate::{
@@ -31,7 +32,13 @@ impl Host {
                 let (group, answers) = wire::replies_from(replies)?;
                 self.client(group).answered(answers);
             }
-            Kind::Deliver(deliver) => self.sessions.deliver(wire::deliver_from(deliver, self.node)),
+            Kind::Deliver(mut deliver) => {
+                self.find_named_records(from, &mut deliver);
+                self.sessions.deliver(wire::deliver_from(deliver, self.node));
+            }
+            Kind::Missed(missed) => {
+                self.shards.read().get(&GroupId(missed.group)).inspect(|group| group.log.copies().missed(from));
+            }
             Kind::Cancelled(cancelled) => {
                 self.sessions.cancelled(wire::cancelled_from(&cancelled, self.node));
             }
@@ -50,6 +57,23 @@ impl Host {
             _ => tracing::debug!(peer = %from, "ignored a message of an unknown kind"),
         }
         Ok(())
+    }
+
+    /// Gives a delivery the records that it names. From the first that is not at hand, the session has to ask again.
+    fn find_named_records(&self, leader: NodeId, deliver: &mut Deliver) {
+        let Some(named) = deliver.named.take() else { return };
+        let group = self.shards.read().get(&GroupId(named.group)).cloned();
+        let mut last: Option<(u64, Blob)> = None;
+        for (&index, &slot) in named.indexes.iter().zip(&named.slots) {
+            if last.as_ref().is_none_or(|(there, _)| *there != index) {
+                last = group.as_ref().and_then(|group| group.log.cached_blob(index)).map(|blob| (index, blob));
+            }
+            let Some(record) = last.as_ref().and_then(|(_, blob)| blob.kept_record(slot)) else {
+                deliver.has_more = true;
+                return self.peers.forward(leader, wire::message(Kind::Missed(Missed { group: named.group })));
+            };
+            deliver.records.push(record);
+        }
     }
 
     /// Records that a peer has refused this node as a removed member.
@@ -119,7 +143,7 @@ impl LinkEvents for Host {
                 self.counts.link_up(peer);
                 self.health.tell_one(&self.peers, peer);
             }
-            LinkKind::Raft => {}
+            LinkKind::Raft | LinkKind::Lane(_) => {}
         }
     }
 
@@ -144,6 +168,10 @@ impl LinkEvents for Host {
                 self.take_over(peer);
             }
         }
+    }
+
+    fn takes_lanes(&self, peer: NodeId) -> bool {
+        self.liveness.understands(peer, Capability::Lanes)
     }
 
     fn message(&self, peer: NodeId, message: Message) {

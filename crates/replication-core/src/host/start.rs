@@ -74,7 +74,8 @@ impl Host {
     pub fn new(setup: Setup, sessions: Arc<dyn Sessions>, observer: Arc<dyn MetadataObserver>) -> Arc<Self> {
         let Setup { config, local, addresses, founded, shards, store } = setup;
         let Local { node, boot, .. } = local;
-        let peers = Arc::new(Peers::new(Arc::clone(&config.environment.network), local, addresses));
+        let (network, threads) = (Arc::clone(&config.environment.network), config.environment.threads.clone());
+        let peers = Arc::new(Peers::new(network, threads, local, &addresses));
         let liveness = Arc::new(Liveness::default());
         let members = Arc::new(Members::new(node, founded));
         let routes =
@@ -143,6 +144,7 @@ impl Host {
             asked: Arc::clone(&self.asked),
             health: Arc::clone(&self.health),
             rounds: self.rounds,
+            lane: 0,
             shutdown: shutdown.clone(),
         };
         self.start_memory_group(&context, clients);
@@ -232,6 +234,7 @@ impl Host {
             group,
             node: self.node,
             queue,
+            copies: Arc::clone(&cache.copies),
             bodies: effects::Bodies::new(group, blobs, cache),
             sessions: Arc::clone(&self.sessions),
             client: self.client(group),
@@ -270,8 +273,9 @@ impl Host {
         id: GroupId,
         founding: Option<BTreeSet<NodeId>>,
     ) -> BoxFuture<'a, io::Result<()>> {
-        let opening = Box::pin(self.open_shard_here(context, id, founding));
-        Box::pin(self.config.environment.threads.start_group(id, self.members.nodes().len(), opening))
+        let threads = &self.config.environment.threads;
+        let lane = threads.lane_of(id, self.members.nodes().len());
+        Box::pin(threads.start_on(lane, Box::pin(self.open_shard_here(context, id, lane, founding))))
     }
 
     /// Closes this node's replica of a shard group, which deletes its data.
@@ -287,9 +291,10 @@ impl Host {
         &self,
         context: &Context,
         id: GroupId,
+        lane: u8,
         founding: Option<BTreeSet<NodeId>>,
     ) -> io::Result<()> {
-        let context = &Context { shutdown: context.shutdown.child(), ..context.clone() };
+        let context = &Context { lane, shutdown: context.shutdown.child(), ..context.clone() };
         let batcher = Arc::new(Batcher::default());
         self.routes.batchers.write().insert(id, Arc::clone(&batcher));
         let queue = Arc::new(EffectQueue::default());

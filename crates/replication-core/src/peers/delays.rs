@@ -35,18 +35,33 @@ fn valid(estimate: Option<(Duration, Instant)>, now: Instant) -> Duration {
     estimate.filter(|(_, at)| now.duration_since(*at) < VALID_FOR).map_or(Duration::ZERO, |(delay, _)| delay)
 }
 
+/// A route may change, so the shortest round trip is measured anew after this time.
+const DISTANCE_VALID_FOR: Duration = Duration::from_secs(60);
+
 /// The delays that this node has measured.
 #[derive(Debug, Default)]
 pub(crate) struct Delays {
     /// The time from queueing a write until it is durable. That includes the wait for a sync that was in flight.
     pub(crate) sync: Arc<Estimate>,
     round_trips: Mutex<BTreeMap<NodeId, Estimate>>,
+    /// The shortest recent round trip to each peer, and when it was measured. Unlike the estimate, it does not grow with the load.
+    distances: Mutex<BTreeMap<NodeId, (Duration, Instant)>>,
 }
 
 impl Delays {
     /// Notes how long a peer took to answer a request that does not wait for its disk.
     pub(crate) fn note_round_trip(&self, peer: NodeId, took: Duration) {
         self.round_trips.lock().entry(peer).or_default().note(took.min(ROUND_TRIP_MAX));
+        let (mut distances, now) = (self.distances.lock(), Instant::now());
+        let (shortest, at) = distances.entry(peer).or_insert((took, now));
+        if took <= *shortest || now - *at > DISTANCE_VALID_FOR {
+            (*shortest, *at) = (took, now);
+        }
+    }
+
+    /// Returns the network's share of the round trip to a peer; zero if none was measured.
+    pub(crate) fn distance(&self, peer: NodeId) -> Duration {
+        self.distances.lock().get(&peer).map_or(Duration::ZERO, |(shortest, _)| *shortest)
     }
 
     /// Returns the estimated round trip to a peer; zero if none was measured recently.

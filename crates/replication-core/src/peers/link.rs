@@ -35,6 +35,8 @@ pub(crate) const FRAME_BYTES: u32 = 256 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LinkKind {
     Raft,
+    /// The appends of the Raft thread at that position, after the first. They take `Raft` while it is down (ADR 0082).
+    Lane(u8),
     Control,
     Forward,
 }
@@ -69,6 +71,8 @@ pub(crate) trait LinkEvents: Send + Sync + 'static {
     fn up(&self, peer: NodeId, kind: LinkKind, boot: u64, announced: Announcement);
     fn down(&self, peer: NodeId, kind: LinkKind, why: Down);
     fn message(&self, peer: NodeId, message: Message);
+    /// Returns whether a peer is known to accept [`LinkKind::Lane`].
+    fn takes_lanes(&self, peer: NodeId) -> bool;
 }
 
 pub(crate) struct Link {
@@ -125,14 +129,19 @@ impl Link {
 
     async fn connect(&self) -> Result<(Streaming<Batch>, (u64, Announcement)), Down> {
         let endpoint = endpoint(&self.address).map_err(|_| Down::Unreachable)?;
-        let channel = self.network.connect(endpoint).await.map_err(|error| why(&error))?;
+        let connecting = match self.kind {
+            LinkKind::Lane(_) if !self.events.takes_lanes(self.peer) => return Err(Down::Unreachable),
+            LinkKind::Lane(lane) => self.network.connect_lane(endpoint, lane),
+            LinkKind::Raft | LinkKind::Control | LinkKind::Forward => self.network.connect(endpoint),
+        };
+        let channel = connecting.await.map_err(|error| why(&error))?;
         let mut client = client(channel);
         let hello = Hello { remembered: self.history.of(self.peer), ..hello(&self.local, self.peer) };
         let first = Batch { messages: vec![wire::message(Kind::Hello(hello))] };
         let requests = stream::iter([first]).chain(self.outbox.batches(self.kind));
         let opening = async {
             let reply = match self.kind {
-                LinkKind::Raft => client.raft(requests).await,
+                LinkKind::Raft | LinkKind::Lane(_) => client.raft(requests).await,
                 LinkKind::Control => client.control(requests).await,
                 LinkKind::Forward => client.forward(requests).await,
             };

@@ -10,7 +10,7 @@ use proto::generated::peer::Message;
 use telemetry::Shutdown;
 use types::NodeId;
 
-use crate::environment::Network;
+use crate::environment::{GroupThreads, Network};
 use crate::peers::{
     Local,
     history::History,
@@ -33,6 +33,7 @@ pub struct PeerAddress {
 #[derive(Debug)]
 pub struct Peers {
     network: Arc<dyn Network>,
+    threads: GroupThreads,
     local: Local,
     history: Arc<History>,
     peers: RwLock<BTreeMap<NodeId, PeerLinks>>,
@@ -45,22 +46,37 @@ struct PeerLinks {
     name: String,
     address: String,
     raft: Arc<Outbox>,
+    /// For each Raft thread after the first.
+    lanes: Vec<Arc<Outbox>>,
     control: Arc<Outbox>,
     forward: Arc<Outbox>,
     stop: Shutdown,
 }
 
 impl PeerLinks {
-    fn new(name: String, address: String) -> Self {
+    fn new(peer: &PeerAddress, threads: &GroupThreads) -> Self {
         let (raft, control, forward) = (Arc::default(), Arc::default(), Arc::default());
-        PeerLinks { name, address, raft, control, forward, stop: Shutdown::new() }
+        let lanes = (1..threads.count()).map(|_| Arc::default()).collect();
+        let (name, address) = (peer.name.clone(), peer.address.clone());
+        PeerLinks { name, address, raft, lanes, control, forward, stop: Shutdown::new() }
+    }
+
+    fn all(&self) -> impl Iterator<Item = (LinkKind, &Arc<Outbox>)> {
+        let kinds =
+            [(LinkKind::Raft, &self.raft), (LinkKind::Control, &self.control), (LinkKind::Forward, &self.forward)];
+        kinds.into_iter().chain((1..).map(LinkKind::Lane).zip(&self.lanes))
     }
 }
 
 impl Peers {
-    pub(crate) fn new(network: Arc<dyn Network>, local: Local, addresses: Vec<PeerAddress>) -> Self {
-        let peers = addresses.into_iter().map(|peer| (peer.node, PeerLinks::new(peer.name, peer.address)));
-        Peers { network, local, history: Arc::default(), peers: RwLock::new(peers.collect()), events: OnceLock::new() }
+    pub(crate) fn new(
+        network: Arc<dyn Network>,
+        threads: GroupThreads,
+        local: Local,
+        addresses: &[PeerAddress],
+    ) -> Self {
+        let peers = RwLock::new(addresses.iter().map(|peer| (peer.node, PeerLinks::new(peer, &threads))).collect());
+        Peers { network, threads, local, history: Arc::default(), peers, events: OnceLock::new() }
     }
 
     /// Starts to dial all peers.
@@ -82,7 +98,7 @@ impl Peers {
         let mut peers = self.peers.write();
         for peer in addresses {
             if let Entry::Vacant(place) = peers.entry(peer.node) {
-                self.dial(peer.node, place.insert(PeerLinks::new(peer.name.clone(), peer.address.clone())));
+                self.dial(peer.node, place.insert(PeerLinks::new(peer, &self.threads)));
             }
         }
     }
@@ -92,17 +108,15 @@ impl Peers {
         let Some(links) = self.peers.write().remove(&node) else { return };
         links.stop.request("the peer was removed or changed its address");
         if let Some(events) = self.events.get().and_then(Weak::upgrade) {
-            [LinkKind::Raft, LinkKind::Control, LinkKind::Forward]
-                .into_iter()
-                .for_each(|kind| events.down(node, kind, Down::Unreachable));
+            links.all().for_each(|(kind, _)| events.down(node, kind, Down::Unreachable));
         }
     }
 
     fn dial(&self, peer: NodeId, links: &PeerLinks) {
         let Some(events) = self.events.get().and_then(Weak::upgrade) else { return };
-        let kinds =
-            [(LinkKind::Raft, &links.raft), (LinkKind::Control, &links.control), (LinkKind::Forward, &links.forward)];
-        for (kind, outbox) in kinds {
+        for (kind, outbox) in links.all() {
+            let thread = if let LinkKind::Lane(lane) = kind { self.threads.get(lane) } else { None };
+            let _entered = thread.map(tokio::runtime::Handle::enter);
             Link {
                 network: Arc::clone(&self.network),
                 local: self.local.clone(),
@@ -149,12 +163,7 @@ impl Peers {
 
     pub(crate) fn outbox(&self, node: NodeId, kind: LinkKind) -> Option<Arc<Outbox>> {
         let peers = self.peers.read();
-        let links = peers.get(&node)?;
-        Some(Arc::clone(match kind {
-            LinkKind::Raft => &links.raft,
-            LinkKind::Control => &links.control,
-            LinkKind::Forward => &links.forward,
-        }))
+        peers.get(&node)?.all().find(|(there, _)| *there == kind).map(|(_, outbox)| Arc::clone(outbox))
     }
 
     /// Queues a message to one node on the forward link. It is dropped when the link is down: the sender sends it again

@@ -63,6 +63,10 @@ impl Outbox {
         self.state.lock().bytes > FULL_BYTES
     }
 
+    pub(crate) fn is_open(&self) -> bool {
+        self.state.lock().open
+    }
+
     /// Notes that the stream is up: from now on messages are queued.
     pub(crate) fn open(&self) {
         self.state.lock().open = true;

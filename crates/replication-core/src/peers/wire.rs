@@ -100,21 +100,31 @@ fn consumer(node: NodeId, serial: u64, number: u32) -> ConsumerKey {
 }
 
 pub(crate) fn deliver(delivery: &SessionDelivery) -> p::Message {
+    let records = delivery.messages.iter().map(|m| m.record.clone()).collect();
+    message(p::message::Kind::Deliver(p::Deliver { records, ..without_records(delivery) }))
+}
+
+pub(crate) fn deliver_named(delivery: &SessionDelivery, named: p::NamedRecords) -> p::Message {
+    message(p::message::Kind::Deliver(p::Deliver { named: Some(named), ..without_records(delivery) }))
+}
+
+fn without_records(delivery: &SessionDelivery) -> p::Deliver {
     let marks: Vec<u32> = delivery.messages.iter().map(|m| m.delivery_count * 2 + u32::from(m.redelivered)).collect();
     let positions = |is_it: fn(&DeliveredRecord) -> bool| {
         (0..).zip(&delivery.messages).filter(|(_, message)| is_it(message)).map(|(position, _)| position).collect()
     };
-    message(p::message::Kind::Deliver(p::Deliver {
+    p::Deliver {
         session_serial: delivery.consumer.session.serial,
         number: delivery.consumer.number,
         queue: delivery.queue.0,
         first_seq: delivery.first_seq,
-        records: delivery.messages.iter().map(|m| m.record.clone()).collect(),
+        records: Vec::new(),
+        named: None,
         marks: if marks.iter().all(|mark| *mark == 0) { Vec::new() } else { marks },
         has_more: delivery.has_more,
         lost: positions(|message| message.is_lost),
         interrupted: positions(|message| message.is_interrupted),
-    }))
+    }
 }
 
 pub(crate) fn pace(group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) -> p::Message {

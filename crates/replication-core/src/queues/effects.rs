@@ -10,6 +10,7 @@ mod behind;
 mod bodies;
 mod confirms;
 mod letters;
+mod named;
 mod waiting;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -36,7 +37,7 @@ use crate::{
         wire,
     },
     queues::client::GroupClient,
-    raft::batcher::Batcher,
+    raft::{batcher::Batcher, copies::Copies},
 };
 
 /// The task that carries out the decisions of one group.
@@ -45,6 +46,7 @@ pub(crate) struct Effects {
     pub node: NodeId,
     pub queue: Arc<EffectQueue>,
     pub bodies: Bodies,
+    pub copies: Arc<Copies>,
     pub sessions: Arc<dyn Sessions>,
     pub client: Arc<GroupClient>,
     pub peers: Arc<Peers>,
@@ -277,6 +279,9 @@ impl Effects {
 
     /// Sends a delivery, up to the first message that is being repaired. `is_asked` says that it answers the session.
     async fn deliver(&mut self, delivery: Delivery, is_asked: bool) {
+        if self.deliver_by_name(&delivery).await {
+            return;
+        }
         let Delivery { consumer, queue, first_seq, messages, .. } = delivery;
         let mut out = SessionDelivery { consumer, queue, first_seq, messages: Vec::new(), has_more: false };
         out.messages.reserve(messages.len());

@@ -10,7 +10,7 @@ mod deferral;
 mod pause;
 mod preamble;
 
-use std::{collections::VecDeque, sync::atomic::AtomicUsize};
+use std::{collections::VecDeque, sync::atomic::AtomicUsize, time::Duration};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
@@ -40,6 +40,8 @@ pub(crate) const DELAYED_IN_FLIGHT_MAX: usize = 256;
 /// Most proposals in flight while they and the chunks that wait have less than [`WORTH_BYTES`] together. An entry costs as much processor
 /// time as dozens of messages in it, so that a third small one delays more than it gains.
 const SMALL_IN_FLIGHT_MAX: usize = 2;
+/// The least time that an entry counts for, however fast the disks sync. It keeps the nodes of one rack from being far away.
+const ENTRY_TIME: Duration = Duration::from_millis(1);
 /// See [`SMALL_IN_FLIGHT_MAX`]. Unit: bytes.
 const WORTH_BYTES: usize = 64 * 1024;
 /// Nothing more is proposed while this much is in flight. Half of the entry cache, so that followers and consumers get large messages
@@ -98,6 +100,8 @@ struct State {
     /// The number of chunks that are still proposed during a pause, because they were deferred when it began.
     before_pause: usize,
     preamble: Option<Preamble>,
+    /// The small proposals that may be in flight beyond [`SMALL_IN_FLIGHT_MAX`], because the followers are far away.
+    far_in_flight: usize,
 }
 
 impl Submission {
@@ -139,7 +143,7 @@ impl State {
         let most = if has_delays && self.queued_bytes >= Command::DELAYED_BATCH_BYTES {
             DELAYED_IN_FLIGHT_MAX
         } else if bytes + self.queued_bytes < WORTH_BYTES {
-            SMALL_IN_FLIGHT_MAX
+            SMALL_IN_FLIGHT_MAX + self.far_in_flight
         } else {
             IN_FLIGHT_MAX
         };
@@ -222,6 +226,12 @@ impl Batcher {
         if wake {
             self.wake.notify_one();
         }
+    }
+
+    /// Allows one more small proposal in flight for each sync that fits into the round trip: the disks would be idle meanwhile.
+    pub(crate) fn follow_distance(&self, round_trip: Duration, sync: Duration) {
+        let syncs = round_trip.as_micros() / sync.max(ENTRY_TIME).as_micros();
+        self.state.lock().far_in_flight = usize::try_from(syncs).unwrap_or(0).min(IN_FLIGHT_MAX - SMALL_IN_FLIGHT_MAX);
     }
 
     /// Returns the group's time, where `clock` is the time of this node's clock.
@@ -373,6 +383,21 @@ mod tests {
         let propose = || batcher.next(|| Timestamp(1)).inspect(|_| batcher.applied());
         let chunks = std::iter::from_fn(propose).map(|batch| disassemble(batch.head).unwrap().1.len());
         assert_eq!(chunks.collect::<Vec<_>>(), [2, 1, 1, 1]);
+    }
+
+    #[test]
+    fn more_small_entries_are_in_flight_when_the_round_trip_exceeds_a_sync() {
+        let in_flight = |(round_trip_us, sync_us)| {
+            let batcher = Batcher::default();
+            batcher.lead(1, Timestamp(0));
+            batcher.follow_distance(Duration::from_micros(round_trip_us), Duration::from_micros(sync_us));
+            let propose = || {
+                batcher.push(chunk("x"));
+                batcher.next(|| Timestamp(1))
+            };
+            std::iter::from_fn(propose).count()
+        };
+        assert_eq!([(300, 50), (2000, 5000), (2000, 200), (60_000, 1000)].map(in_flight), [2, 2, 4, IN_FLIGHT_MAX]);
     }
 
     #[test]

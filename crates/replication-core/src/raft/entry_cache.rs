@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use types::Blob;
 
 use self::loaded::LoadedBlobs;
-use super::cache_budget::CacheBudget;
+use super::{cache_budget::CacheBudget, copies::Copies};
 use crate::raft_types::Entry;
 
 /// Most bytes of durable entries that one group keeps, however large the budget is. Unit: bytes.
@@ -26,6 +26,8 @@ const CAPACITY_MIN: usize = 64;
 pub(crate) struct EntryCache {
     inner: Mutex<Inner>,
     budget: Arc<CacheBudget>,
+    /// The followers whose caches have these entries too.
+    pub(crate) copies: Arc<Copies>,
 }
 
 #[derive(Debug, Default)]
@@ -40,7 +42,7 @@ struct Inner {
 
 impl EntryCache {
     pub(super) fn within(budget: Arc<CacheBudget>) -> Self {
-        EntryCache { inner: Mutex::default(), budget }
+        EntryCache { inner: Mutex::default(), budget, copies: Arc::default() }
     }
 
     /// Adds appended entries; they follow each other without a gap.

@@ -82,6 +82,8 @@ pub struct Context {
     pub(crate) asked: Arc<Asked>,
     pub(crate) health: Arc<Health>,
     pub(crate) rounds: Rounds,
+    /// The position of the group's thread, and of its connections.
+    pub(crate) lane: u8,
     /// Ends the node; in the context of one group, ends that group.
     pub shutdown: Shutdown,
 }
@@ -168,6 +170,8 @@ impl<M: Machine> Group<M> {
             health: Arc::clone(health),
             votes: Arc::new(VoteClient::new(id, Arc::clone(peers), Arc::clone(asked), Arc::clone(health))),
             lease: state_machine.lease(),
+            copies: Arc::clone(log.copies()),
+            lane: context.lane,
             gathering,
             rounds: context.rounds,
             live,

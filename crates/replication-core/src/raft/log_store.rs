@@ -31,7 +31,7 @@ use crate::{
     bodies::BodyStore,
     log_codec,
     peers::delays::{Estimate, SYNC_MAX},
-    raft::{entry_cache::EntryCache, follower::Follower, log_size::LogSize, terms::Terms},
+    raft::{copies::Copies, entry_cache::EntryCache, follower::Follower, log_size::LogSize, terms::Terms},
     raft_types::{C, Entry, LogId, Vote},
 };
 
@@ -81,6 +81,11 @@ impl GroupLog {
     /// Returns the blob of an entry, if it is in memory.
     pub fn cached_blob(&self, index: u64) -> Option<types::Blob> {
         self.cache.blob(index)
+    }
+
+    /// Returns what the followers have of this log.
+    pub(crate) fn copies(&self) -> &Arc<Copies> {
+        &self.cache.copies
     }
 
     /// Reads the group's log state from the store.

@@ -35,7 +35,7 @@ use self::append::AppendStream;
 pub(crate) use self::{gather::Gathering, vote::VoteClient};
 use crate::{
     peers::{Peers, health::Health, link::LinkKind, snapshot, wire},
-    raft::{follower::Follower, lease::Lease},
+    raft::{copies::Copies, follower::Follower, lease::Lease},
     raft_types::{C, SnapshotData, Vote},
     rounds::Rounds,
 };
@@ -118,6 +118,10 @@ pub(crate) struct Factory {
     pub votes: Arc<VoteClient>,
     /// Learns who has heard this node as the leader.
     pub lease: Arc<Lease>,
+    /// Learns who has which entries.
+    pub copies: Arc<Copies>,
+    /// The position of the group's thread.
+    pub lane: u8,
     /// `None` in a group whose followers all need everything at once.
     pub gathering: Option<Arc<Gathering>>,
     pub rounds: Rounds,
@@ -168,7 +172,12 @@ impl NetStreamAppend<C> for Client {
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
     {
-        let (target, kind) = (self.target, self.kind);
+        let (target, mut kind) = (self.target, self.kind);
+        let lane = LinkKind::Lane(self.shared.lane);
+        let mut awaited = self.shared.peers.outbox(target, lane).filter(|_| kind == LinkKind::Raft);
+        if awaited.take_if(|outbox| outbox.is_open()).is_some() {
+            kind = lane;
+        }
         let outbox = self.shared.peers.outbox(target, kind);
         Box::pin(async move {
             let outbox = outbox.ok_or_else(|| unreachable(target))?;
@@ -177,7 +186,7 @@ impl NetStreamAppend<C> for Client {
                 return Err(unreachable(target));
             }
             let follower = Follower::new(target, Arc::clone(&self.shared.health));
-            let state = AppendStream::open(self, outbox, input);
+            let state = AppendStream::open(self, kind, outbox, awaited, input);
             let answers = futures_util::stream::unfold(state, move |mut state| {
                 follower.scope(async move { state.next().await.map(|answer| (answer, state)) })
             });

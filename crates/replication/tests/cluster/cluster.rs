@@ -86,7 +86,7 @@ pub(crate) struct Node {
     pub(crate) boot: u64,
     first_serial: u64,
     runtime: Runtime,
-    group_thread: Runtime,
+    group_threads: [Runtime; 2],
     _shutdown: Shutdown,
 }
 
@@ -199,8 +199,10 @@ impl Cluster {
     }
 
     fn boot(&self, at: usize, timers: Timers) -> Node {
-        let group_thread = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let threads = GroupThreads::new(vec![group_thread.handle().clone()]);
+        let group_threads =
+            [(); 2].map(|()| Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap());
+        let threads = GroupThreads::new(group_threads.iter().map(|thread| thread.handle().clone()).collect());
+        let network = Arc::new(replication::Tcp::default().on_threads(threads.clone()));
         let config = Config {
             cluster_name: "test".to_owned(),
             name: self.addresses[at].name.clone(),
@@ -211,7 +213,7 @@ impl Cluster {
             timers,
             scrub: replication::Scrub::default(),
             checkpoints: self.checkpoints,
-            environment: Environment { threads, ..Environment::default() },
+            environment: Environment { network, threads, ..Environment::default() },
         };
         let listen: SocketAddr = self.addresses[at].address.parse().unwrap();
         let store = self.disks[at].open();
@@ -236,7 +238,7 @@ impl Cluster {
             (replication, id, boot, first_serial)
         };
         let (replication, id, boot, first_serial) = runtime.block_on(starting);
-        Node { replication, recorder, id, boot, first_serial, runtime, group_thread, _shutdown: shutdown }
+        Node { replication, recorder, id, boot, first_serial, runtime, group_threads, _shutdown: shutdown }
     }
 
     pub(crate) fn node(&self, at: usize) -> &Node {
@@ -281,9 +283,9 @@ impl Cluster {
 
     /// The node's process is gone, with everything that it had not written.
     pub(crate) fn kill(&mut self, at: usize) {
-        let Node { replication, runtime, group_thread, .. } = self.nodes[at].take().unwrap();
+        let Node { replication, runtime, group_threads, .. } = self.nodes[at].take().unwrap();
         runtime.shutdown_timeout(DEADLINE);
-        group_thread.shutdown_timeout(DEADLINE);
+        group_threads.into_iter().for_each(|thread| thread.shutdown_timeout(DEADLINE));
         drop(replication);
     }
 
@@ -298,7 +300,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         for node in self.nodes.drain(..).flatten() {
             node.runtime.shutdown_background();
-            node.group_thread.shutdown_background();
+            node.group_threads.into_iter().for_each(Runtime::shutdown_background);
         }
     }
 }

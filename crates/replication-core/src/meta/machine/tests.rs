@@ -44,7 +44,7 @@ impl World {
     fn new() -> Self {
         let (sent, observer) = (Arc::<Sent>::default(), Arc::<Observer>::default());
         let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 7, hold: crate::config::Hold::None };
-        let peers = Arc::new(Peers::new(Environment::default().network, local, Vec::new()));
+        let peers = Arc::new(Peers::new(Environment::default().network, Environment::default().threads, local, &[]));
         let members = Arc::new(Members::new(NODE, metadata::Cluster::default()));
         let others = Others { peers, route: sent.clone(), liveness: Arc::default(), members };
         let state = MetaState::new(NODE, 7, observer.clone(), others);

@@ -17,7 +17,7 @@ fn counts() -> (Counts, Arc<Liveness>) {
     (
         Counts::new(
             HERE,
-            Arc::new(Peers::new(Environment::default().network, local, Vec::new())),
+            Arc::new(Peers::new(Environment::default().network, Environment::default().threads, local, &[])),
             Arc::clone(&liveness),
         ),
         liveness,

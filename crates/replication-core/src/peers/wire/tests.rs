@@ -171,9 +171,6 @@ proptest! {
 fn what_the_group_says_in_short_is_told_apart() {
     assert!(matches!(sent(&leader(GROUP, 9)), p::message::Kind::Leader(l) if l.group == 7 && l.term == 9));
     assert!(matches!(sent(&applied(12)), p::message::Kind::Applied(a) if a.index == 12));
-    let (chunk, blob) = (Bytes::from_static(b"chunk"), Bytes::from_static(b"blob"));
-    let submitted = sent(&submit(GROUP, chunk.clone(), blob.clone(), &[QueueId(3)]));
-    assert!(matches!(submitted, p::message::Kind::Submit(s) if s.group == 7 && s.chunk == chunk && s.blob == blob));
 }
 
 #[test]

@@ -131,6 +131,11 @@ impl Bodies {
         since.map_or(RETRY_MIN, |since| (since.elapsed() / 4).clamp(RETRY_MIN, RETRY_MAX))
     }
 
+    /// Returns whether an entry is among the latest of the log, which replicas keep in memory.
+    pub(crate) fn is_recent(&self, index: u64) -> bool {
+        self.cache.blob(index).is_some()
+    }
+
     fn cached(&self, index: u64) -> Option<Blob> {
         self.cache.blob(index).or_else(|| self.cache.loaded(index))
     }

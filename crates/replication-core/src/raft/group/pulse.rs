@@ -10,7 +10,7 @@ use std::{
 use openraft::{Instant as _, async_runtime::WatchReceiver, errors::Fatal};
 
 use super::Group;
-use crate::{machine::Machine, raft_types::C, rounds::Rounds};
+use crate::{machine::Machine, peers::delays, raft_types::C, rounds::Rounds};
 
 /// A quiet group sends one of this many heartbeats. Timers in which that is as long as an election timeout are refused.
 pub(super) const QUIET_BEATS: u32 = 2;
@@ -43,6 +43,9 @@ impl<M: Machine> Group<M> {
             };
             let is_idle = std::mem::replace(&mut last, self.log.last_log_id()) == last;
             is_quiet = is_idle && unanswered < heartbeat * MISSED_BEATS;
+            if !is_idle {
+                self.follow_distance();
+            }
             let overdue = lateness.observe(unanswered, self.overdue(unanswered));
             if overdue.is_some() {
                 self.batcher.note_lapse();
@@ -52,6 +55,13 @@ impl<M: Machine> Group<M> {
                 self.raft.trigger().heartbeat().await?;
             }
         }
+    }
+
+    fn follow_distance(&self) {
+        let voters = self.voters();
+        let distance =
+            delays::of_majority(voters.len(), voters.iter().map(|voter| self.health.delays.distance(*voter)));
+        self.batcher.follow_distance(distance, self.health.sync_of_majority(self.node, &voters));
     }
 
     /// Returns whether this replica leads, and a majority has answered it recently.

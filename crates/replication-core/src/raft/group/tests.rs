@@ -79,8 +79,9 @@ fn context_with(store: Arc<SimStore>, peers: Vec<PeerAddress>) -> Context {
         environment: Environment::default(),
     };
     let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1, hold: crate::config::Hold::None };
-    let peers = Peers::new(Arc::clone(&config.environment.network), local, peers);
+    let peers = Peers::new(Arc::clone(&config.environment.network), config.environment.threads.clone(), local, &peers);
     Context {
+        lane: 0,
         node: NODE,
         config,
         store,

@@ -16,7 +16,7 @@ use super::{Asked, Client, Rpc, gather::Gather, unreachable};
 use crate::{
     injected_bugs,
     peers::{health::Health, link::LinkKind, outbox::Outbox, server, wire},
-    raft::{follower::Follower, lease::Lease},
+    raft::{copies::Copies, follower::Follower, lease::Lease},
     raft_types::{C, LogId},
 };
 
@@ -49,7 +49,10 @@ pub(super) struct AppendStream<S> {
     own: NodeId,
     /// What the follower's measured delays add to the timeouts. It is read again whenever the alarm rings.
     allowance: Duration,
+    copies: Arc<Copies>,
     outbox: Arc<Outbox>,
+    /// The link of the group's own thread, while that is down. The stream ends when it is up.
+    awaited: Option<Arc<Outbox>>,
     replies: mpsc::Receiver<p::AppendReply>,
     in_flight: VecDeque<Sent>,
     gather: Gather,
@@ -86,8 +89,14 @@ impl<S> Drop for AppendStream<S> {
 
 impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendStream<S> {
     /// Begins a stream of the client's group to its peer.
-    pub(super) fn open(client: &Client, outbox: Arc<Outbox>, input: S) -> Self {
-        let Client { target, kind, ref shared } = *client;
+    pub(super) fn open(
+        client: &Client,
+        kind: LinkKind,
+        outbox: Arc<Outbox>,
+        awaited: Option<Arc<Outbox>>,
+        input: S,
+    ) -> Self {
+        let Client { target, ref shared, .. } = *client;
         let (sender, replies) = mpsc::channel(IN_FLIGHT_MAX + 1);
         let stream = shared.asked.number();
         shared.asked.owners.lock().insert(stream, (target, kind));
@@ -104,7 +113,9 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
             health: Arc::clone(&shared.health),
             own: shared.peers.local().node,
             allowance: Duration::ZERO,
+            copies: Arc::clone(&shared.copies),
             outbox,
+            awaited,
             replies,
             in_flight: VecDeque::new(),
             gather: Gather::new(shared.gathering.clone(), shared.rounds),
@@ -120,6 +131,12 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
             return None;
         }
         loop {
+            if self.awaited.take_if(|outbox| outbox.is_open()).is_some() {
+                self.input = None;
+                if self.gather.take(Instant::now()).is_some_and(|request| !self.send(request)) {
+                    break;
+                }
+            }
             let oldest = self.in_flight.front().map(|sent| sent.at);
             let is_held = oldest.is_some_and(|at| at.elapsed() >= HOLD_AFTER + self.allowance);
             let may_send = self.in_flight.len() < IN_FLIGHT_MAX && !self.outbox.is_full() && !is_held;
@@ -239,6 +256,8 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
             self.lease.heard(self.target, term, at);
             if self.kind == LinkKind::Control {
                 self.health.delays.note_round_trip(self.target, at.elapsed());
+            } else if let Some(matched) = reply.log_id {
+                self.copies.acknowledged(self.target, term, matched.index);
             }
         }
         Ok(match reply.result() {

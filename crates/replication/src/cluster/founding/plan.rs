@@ -19,6 +19,9 @@ pub(super) struct Answered {
     pub(super) plan: Option<FoundingPlan>,
 }
 
+/// The most groups that a founder of a version without plans adds.
+const OLD_SHARDS_PER_NODE_MAX: u32 = 8;
+
 /// Returns the plan that follows from this node's configuration.
 pub(super) fn own(config: &Config, cluster_id: Bytes) -> FoundingPlan {
     let member = |founder: &Founder| Member {
@@ -39,7 +42,7 @@ pub(super) fn own(config: &Config, cluster_id: Bytes) -> FoundingPlan {
 /// other machines.
 pub(super) fn shards_alone(config: &Config) -> u32 {
     match config.shards {
-        0 => shards_for_cores() * u32::try_from(config.founders.len().max(1)).unwrap_or(1),
+        0 => shards_for_cores().min(OLD_SHARDS_PER_NODE_MAX) * u32::try_from(config.founders.len().max(1)).unwrap_or(1),
         shards => shards,
     }
 }
@@ -50,7 +53,7 @@ pub(super) fn shards(config: &Config, answered: &BTreeMap<String, Answered>) -> 
     let own = own(config, Bytes::new());
     let plans = || answered.values().map(|answered| answered.plan.as_ref().unwrap_or(&own));
     let configured = plans().map(|plan| plan.shards).max().unwrap_or(0);
-    if configured > 0 { configured } else { plans().map(|plan| plan.shards_for_cores).sum::<u32>().max(1) }
+    if configured > 0 { configured } else { plans().map(|plan| plan.shards_for_cores).sum::<u32>().clamp(1, metadata::GROUPS_MAX) }
 }
 
 /// Returns why the node that answers at a founder's address cannot be that founder, or cannot found the same cluster;
