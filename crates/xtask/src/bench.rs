@@ -15,6 +15,7 @@ mod nats;
 mod outcome;
 mod page;
 mod references;
+mod relay;
 mod replay;
 mod scrub;
 mod senders;
@@ -39,6 +40,7 @@ use self::{
     load::Generator,
     outcome::{Figure, Outcome, Spread},
     references::References,
+    relay::Relay,
     work::{Load, PLAIN, WORKS, Work},
 };
 use crate::{
@@ -141,6 +143,8 @@ struct Broker {
     asked: Option<NonZeroU32>,
     /// The time after which the load generator is ended, and its run counts as failed. Unit: seconds.
     timeout_s: Option<u32>,
+    /// What its nodes reach each other through.
+    relay: Option<Relay>,
 }
 
 /// All outcomes of one load, on the own cluster and on the other broker.
@@ -303,22 +307,24 @@ fn take_turns(
 
 /// Runs the loads that need a new cluster each time.
 fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mut [Series]) -> Result<()> {
+    let relay = Relay::start(cluster.spec())?;
     for one in series.iter_mut().filter(|one| one.work.needs_cluster()) {
         println!("\n{}", one.work.name);
-        let cluster = &Cluster::new(ClusterSpec { cores: one.work.cores.or(args.cores), ..cluster.spec().clone() });
+        let (cores, is_relayed) = (one.work.cores.or(args.cores), one.work.is_relayed());
+        let cluster = &Cluster::new(ClusterSpec { cores, is_relayed, ..cluster.spec().clone() });
+        let work = one.work;
+        let measure = |broker: Broker| {
+            Broker { relay: is_relayed.then(|| relay.clone()), ..broker }.measure(cluster, work, args.seconds)
+        };
         for round in 0..args.rounds {
             for is_ours in [round.is_multiple_of(2), !round.is_multiple_of(2)] {
                 if is_ours {
-                    one.ours.push(Broker::found(cluster, binary, args.tls)?.measure(
-                        cluster,
-                        one.work,
-                        args.seconds,
-                    )?);
+                    one.ours.push(measure(Broker::found(cluster, binary, args.tls)?)?);
                 } else if matches!(one.work.load, Load::Groups) {
                     let broker = Broker { name: PLAIN.name.to_owned(), ..Broker::found(cluster, binary, args.tls)? };
                     one.plain.push(broker.measure(cluster, PLAIN, args.seconds)?);
                 } else if let Some(other) = &args.against_binary {
-                    one.theirs.push(Broker::found_other(cluster, other)?.measure(cluster, one.work, args.seconds)?);
+                    one.theirs.push(measure(Broker::found_other(cluster, other)?)?);
                 }
             }
             // RabbitMQ takes minutes for one round of these, and longer for the 10,000 queues of the other loads.
@@ -369,7 +375,7 @@ impl Broker {
 
     /// A broker that is known by AMQP and its processes alone.
     fn other(name: &str, uris: String, pids: Vec<u32>) -> Self {
-        Broker { name: name.to_owned(), uris, pids, http: Vec::new(), asked: None, timeout_s: None }
+        Broker { name: name.to_owned(), uris, pids, http: Vec::new(), asked: None, timeout_s: None, relay: None }
     }
 
     fn measure(&self, cluster: &Cluster, work: &Work, seconds: u32) -> Result<Outcome> {

@@ -16,6 +16,16 @@ pub(super) struct Activity {
 struct Thread {
     run_ns: f64,
     wakes: f64,
+    is_raft: bool,
+}
+
+/// The threads that have run longest in a period.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Busiest {
+    /// The CPU time of the busiest thread of all nodes. Unit: seconds.
+    pub(super) seconds: f64,
+    /// The largest share that one Raft thread has of all those of its node; `None` if no node has several.
+    pub(super) raft_share: Option<f64>,
 }
 
 impl Activity {
@@ -43,12 +53,32 @@ impl Activity {
         let cores = rates(|thread| thread.run_ns).sum::<f64>() / 1e9;
         Outcome { cores: Some(cores), wakes: rates(|thread| thread.wakes).reduce(f64::max), ..Outcome::default() }
     }
+
+    /// Returns the busiest threads since an earlier reading; `None` without processes.
+    pub(super) fn busiest_since(&self, before: &Activity) -> Option<Busiest> {
+        let (mut seconds, mut shares) = (Vec::new(), Vec::new());
+        for (now, then) in self.processes.iter().zip(&before.processes) {
+            let run = |(id, thread): (&PathBuf, &Thread)| {
+                (thread.run_ns - then.get(id).map_or(0.0, |then| then.run_ns)) / 1e9
+            };
+            seconds.extend(now.iter().map(run));
+            let raft: Vec<f64> = now.iter().filter(|(_, thread)| thread.is_raft).map(run).collect();
+            if raft.len() > 1 {
+                shares.push(raft.iter().copied().fold(0.0, f64::max) / raft.iter().sum::<f64>());
+            }
+        }
+        Some(Busiest {
+            seconds: seconds.into_iter().reduce(f64::max)?,
+            raft_share: shares.into_iter().reduce(f64::max),
+        })
+    }
 }
 
 impl Thread {
     fn parse(schedstat: &str, status: &str) -> Option<Self> {
         let wakes = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?;
-        Some(Thread { run_ns: schedstat.split(' ').next()?.parse().ok()?, wakes: wakes.trim().parse().ok()? })
+        let is_raft = status.starts_with("Name:\traft\n");
+        Some(Thread { run_ns: schedstat.split(' ').next()?.parse().ok()?, wakes: wakes.trim().parse().ok()?, is_raft })
     }
 }
 
@@ -57,6 +87,16 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+
+    #[test]
+    fn the_share_is_that_among_the_raft_threads_of_one_node() {
+        let thread = |(id, seconds, is_raft): (&str, f64, bool)| {
+            (id.into(), Thread { run_ns: seconds * 1e9, wakes: 0.0, is_raft })
+        };
+        let node = [("1", 3.0, true), ("2", 1.0, true), ("3", 5.0, false)].map(thread).into();
+        let [before, now] = [BTreeMap::new(), node].map(|node| Activity { at: Instant::now(), processes: vec![node] });
+        assert_eq!(now.busiest_since(&before), Some(Busiest { seconds: 5.0, raft_share: Some(0.75) }));
+    }
 
     #[test]
     fn cores_are_those_of_all_nodes_and_wake_ups_those_of_the_busiest() {

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 
 use super::{Broker, activity::Activity, asking::Asking, outcome::Outcome, usage::Usage, work::Load};
 use crate::{cluster::Cluster, process::KillOnDrop, shell};
@@ -20,6 +20,8 @@ const SUBSCRIBERS: &str = "subscribe --count 10k --concurrency 500";
 /// Queues that are led where they are consumed, each with one publisher, and an ack for every message.
 const MANY: &str = "--queues 200 --publishers 200 --consumers 200 --rate 5 --random-times --spread-queues \
                     --confirm-window 100 --prefetch 100 --ack-every 1";
+/// With [`crossed`] publishers, one queue for each pair of nodes.
+const ZONES: &str = "--queues 9 --publishers 9 --consumers 9 --spread-queues";
 /// The queues of a backlog. The drain needs the number of publishers too, to check their messages.
 const BACKLOG: &str = "run --queues 8 --publishers 8 --consumers 8 --prefetch 1 --ack-every 1";
 /// The messages of a backlog for each second that other loads run: about what a small machine drains in that time.
@@ -57,6 +59,9 @@ impl Generator<'_> {
                 Outcome::of_pass(&self.report(&arguments, uris)?, "")
             }
             Load::Many => self.run_at(&format!("{MANY} --consumer-uri {uris}"), self.seconds, &crossed(uris)),
+            Load::Followers(arguments) => self.on_followers(arguments),
+            Load::Zones => self.run_at(&format!("{ZONES} --consumer-uri {uris}"), self.seconds, &crossed(uris)),
+            Load::Balanced => self.balanced(),
             Load::Backlog => self.backlog(),
             Load::Declare => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/declare"),
             Load::Delete => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/delete"),
@@ -78,9 +83,25 @@ impl Generator<'_> {
 
     fn run_at(&self, arguments: &str, seconds: u32, uris: &str) -> Result<Outcome> {
         let (pids, warmup) = (self.pids(), warmup(seconds));
-        let before = Usage::of(self.broker)?;
+        let (used, active) = (Usage::of(self.broker)?, Activity::of(&self.broker.pids)?);
         let report = self.report(&format!("run --seconds {seconds} {arguments}{warmup}{pids}"), uris)?;
-        Outcome::read(&report, &Usage::of(self.broker)?.since(&before))
+        // The threads of other brokers do not have fixed jobs.
+        let busiest = Activity::of(&self.broker.pids)?.busiest_since(&active).filter(|_| !self.broker.http.is_empty());
+        Outcome::read(&report, &Usage { busiest, ..Usage::of(self.broker)?.since(&used) })
+    }
+
+    fn on_followers(&self, arguments: &str) -> Result<Outcome> {
+        let nodes: Vec<&str> = self.broker.uris.split(',').collect();
+        let [leader, publisher, consumer] = nodes[..] else { bail!("the cluster does not have three nodes") };
+        self.report("run --messages 1 --keep", leader)?;
+        self.run_at(&format!("{arguments} --consumer-uri {consumer}"), self.seconds, publisher)
+    }
+
+    fn balanced(&self) -> Result<Outcome> {
+        let mut ctl = Command::new(self.cluster.spec().binary());
+        ctl.args(["ctl", "--node", &self.broker.http[0], "--user", "guest", "--password", "guest", "policies", "set"]);
+        shell::quiet(ctl.args(["balanced", "^perf-", r#"{"queue-leader-locator": "balanced"}"#]))?;
+        self.run("--queues 12 --publishers 12 --consumers 12", self.seconds)
     }
 
     /// Measures the drain alone. All clients use the first node, which leads the queues.

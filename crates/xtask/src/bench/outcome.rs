@@ -31,6 +31,12 @@ pub(super) struct Outcome {
     pub(super) cores: Option<f64>,
     /// Bytes that RocksDB wrote on the busiest node per byte published.
     pub(super) store_factor: Option<f64>,
+    /// Bytes between the nodes per byte published.
+    pub(super) network_factor: Option<f64>,
+    /// The rate at which the busiest thread would fill a core. It estimates the most on a machine with enough cores.
+    pub(super) ceiling: Option<f64>,
+    /// The busiest Raft thread's share of the CPU time of all those of its node.
+    pub(super) raft_share: Option<f64>,
 }
 
 /// The part of the load generator's report that an outcome needs.
@@ -95,6 +101,9 @@ impl Outcome {
             cores: stage.brokers.as_ref().map(|cpu| cpu.cores),
             memory_mib: stage.brokers.as_ref().map(|cpu| cpu.rss_bytes / f64::from(1 << 20)),
             store_factor: factor(&used.store, published),
+            network_factor: factor(used.between_nodes.as_slice(), published),
+            ceiling: used.busiest.map(|busiest| stage.total.sent / busiest.seconds),
+            raft_share: used.busiest.and_then(|busiest| busiest.raft_share),
             ..Outcome::timed(confirmed.min(stage.consumed_per_second), stage.confirm_latency.as_ref())
         })
     }
@@ -173,7 +182,7 @@ mod tests {
 
     #[test]
     fn a_report_becomes_figures() {
-        let used = Usage { store: vec![1_024_000, 2_048_000] };
+        let used = Usage { store: vec![1_024_000, 2_048_000], ..Usage::default() };
         let outcome = Outcome::read(REPORT.as_bytes(), &used).unwrap();
         assert_eq!((outcome.rate, outcome.p99_ms, outcome.cpu_us), (Some(400.0), Some(2.0), Some(12.5)));
         assert_eq!(outcome.store_factor, Some(2.0));

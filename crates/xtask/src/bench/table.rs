@@ -15,13 +15,18 @@ use super::{
 pub(super) type Column = (&'static str, Figure, usize);
 
 /// The columns of each table.
-pub(super) const TABLES: [&[Column]; 3] = [
+pub(super) const TABLES: [&[Column]; 4] = [
     &[("per second", |o| o.rate, 0), ("CPU us/message", |o| o.cpu_us, 1), ("cores", |o| o.cores, 3)],
     &[("p50 ms", |o| o.p50_ms, 2), ("p99 ms", |o| o.p99_ms, 2), ("p99.9 ms", |o| o.p999_ms, 1)],
     &[
         ("RocksDB bytes/byte", |o| o.store_factor, 2),
         ("memory MiB", |o| o.memory_mib, 0),
         ("wake-ups/s", |o| o.wakes, 0),
+    ],
+    &[
+        ("ceiling per second (estimate)", |o| o.ceiling, 0),
+        ("busiest Raft thread's share", |o| o.raft_share, 2),
+        ("bytes between nodes/byte", |o| o.network_factor, 2),
     ],
 ];
 

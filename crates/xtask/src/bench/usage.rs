@@ -1,10 +1,10 @@
-//! The bytes that the nodes of a broker have written to disk so far, as RocksDB counts them.
+//! What the nodes of a broker have used so far. The bytes that they have written to disk are RocksDB's count.
 //!
 //! The kernel's count for a process is of no use: it includes a whole folio for each small write.
 
 use anyhow::{Context, Result, ensure};
 
-use super::Broker;
+use super::{Broker, activity::Busiest, relay::Relay};
 use crate::http;
 
 /// The counters of a node's store that together are all bytes that RocksDB writes. Those of flushes and compactions
@@ -15,22 +15,27 @@ const WRITTEN: [&str; 3] = [
     "quorate_storage_compaction_write_bytes_total",
 ];
 
-/// Bytes written, one number per node; empty where it is not known.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// One reading, or the difference of two. What is not known is empty.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Usage {
     /// Bytes that RocksDB wrote, from the nodes' metrics.
     pub(super) store: Vec<u64>,
+    /// Bytes that all nodes have sent each other.
+    pub(super) between_nodes: Option<u64>,
+    pub(super) busiest: Option<Busiest>,
 }
 
 impl Usage {
     pub(super) fn of(broker: &Broker) -> Result<Self> {
         let store = broker.http.iter().map(|address| written_by_store(address)).collect::<Result<_>>()?;
-        Ok(Usage { store })
+        Ok(Usage { store, between_nodes: broker.relay.as_ref().map(Relay::bytes), busiest: None })
     }
 
     /// The bytes written since an earlier reading.
     pub(super) fn since(&self, before: &Usage) -> Usage {
-        Usage { store: self.store.iter().zip(&before.store).map(|(now, then)| now.saturating_sub(*then)).collect() }
+        let store = self.store.iter().zip(&before.store).map(|(now, then)| now.saturating_sub(*then)).collect();
+        let between_nodes = self.between_nodes.zip(before.between_nodes).map(|(now, then)| now - then);
+        Usage { store, between_nodes, busiest: None }
     }
 }
 
@@ -59,7 +64,7 @@ mod tests {
 
     #[test]
     fn a_difference_is_taken_node_by_node() {
-        let usage = |store: &[u64]| Usage { store: store.to_vec() };
+        let usage = |store: &[u64]| Usage { store: store.to_vec(), ..Usage::default() };
         assert_eq!(usage(&[10, 20]).since(&usage(&[4, 5])), usage(&[6, 15]));
     }
 }

@@ -32,6 +32,12 @@ pub(super) enum Load {
     Groups,
     /// `quorate perf stream` with these arguments.
     Stream(&'static str),
+    /// `quorate perf run` with the publisher on one follower, the consumer on the other, and 2 ms between the nodes.
+    Followers(&'static str),
+    /// Busy queues, with clients on all nodes and 2 ms between these.
+    Zones,
+    /// Busy queues that are spread over the groups, with clients on all nodes.
+    Balanced,
     /// One call at a time, with the caller and the server on different nodes.
     Rpc,
     /// Many queues with few messages each, at random times. Its figure is the CPU time per message.
@@ -68,9 +74,16 @@ impl Work {
         matches!(self.load, Load::Run(arguments) if arguments.contains("--protocol amqp10"))
     }
 
+    /// Returns whether the nodes reach each other through a [relay](super::relay).
+    pub(super) fn is_relayed(&self) -> bool {
+        matches!(self.load, Load::Followers(_) | Load::Zones)
+    }
+
     /// Returns whether the load needs a new cluster of its own.
     pub(super) fn needs_cluster(&self) -> bool {
-        self.cores.is_some() || matches!(self.load, Load::Groups | Load::Idle | Load::Return | Load::Agents(_))
+        self.cores.is_some()
+            || self.is_relayed()
+            || matches!(self.load, Load::Groups | Load::Idle | Load::Return | Load::Agents(_))
     }
 }
 
@@ -86,7 +99,7 @@ pub(super) const fn run(name: &'static str, arguments: &'static str) -> Work {
 pub(super) static PLAIN: &Work = &WORKS[0];
 
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 32] = [
+pub(super) static WORKS: [Work; 36] = [
     Work { references: &[Reference::Nats { window: 1000 }], ..run("1 + 1, 1 KiB", "--size 1024") },
     run("AMQP 1.0, 1 KiB", "--size 1024 --protocol amqp10"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
@@ -118,6 +131,13 @@ pub(super) static WORKS: [Work; 32] = [
     run("20 + 4, 8 MiB", "--publishers 20 --consumers 4 --size 8M --confirm-window 1 --prefetch 4 --ack-every 1"),
     work("1,000 groups", Load::Groups),
     Work { cores: Some(8), ..work("many: with the defaults of 8 cores", Load::Many) },
+    Work { cores: Some(16), ..work("12 busy queues: with the defaults of 16 cores", Load::Balanced) },
+    work("zones: 9 queues, clients on all nodes", Load::Zones),
+    work("zones: on the followers, 1 KiB", Load::Followers("--size 1024")),
+    work(
+        "zones: on the followers, 1 MiB",
+        Load::Followers("--size 1M --confirm-window 16 --prefetch 16 --ack-every 1"),
+    ),
     work("idle: 10,000 queues, 1,000 connections", Load::Idle),
     work("10,000 clients return after a kill", Load::Return),
     work("2,000 agents return: transient", Load::Agents("")),

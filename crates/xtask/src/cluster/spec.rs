@@ -29,7 +29,7 @@ const OPTIONAL_PORTS: [(&str, usize, bool); 5] = [
     ("zeromq", 5554, false),
 ];
 /// By default, each founding node adds one group for each of its cores, within these bounds (`cluster.shards`).
-const GROUPS_PER_NODE: (usize, usize) = (2, 8);
+const GROUPS_PER_NODE: (usize, usize) = (2, 32);
 /// The offset of the cluster of `cargo xtask bench`.
 pub(crate) const BENCH_PORT_OFFSET: u16 = 3000;
 
@@ -50,6 +50,8 @@ pub struct ClusterSpec {
     pub has_all_protocols: bool,
     /// Gives the nodes the workers and groups that they would choose with this many cores, instead of this machine's.
     pub cores: Option<u8>,
+    /// Has the nodes reach each other at [`ClusterSpec::relay_address`], where somebody has to pass their bytes on.
+    pub is_relayed: bool,
 }
 
 /// One node's folder, name and addresses (`host:port`).
@@ -78,6 +80,7 @@ impl ClusterSpec {
             has_stream_ports: false,
             has_all_protocols: false,
             cores: None,
+            is_relayed: false,
         }
     }
 
@@ -98,6 +101,11 @@ impl ClusterSpec {
             http: format!("127.0.0.1:{}", HTTP_PORT + last),
             peer: format!("127.0.0.1:{}", PEER_PORT + last),
         }
+    }
+
+    /// The address at which the others reach a node of a relayed cluster.
+    pub fn relay_address(&self, number: usize) -> String {
+        self.node(number + NODES).peer
     }
 
     /// All nodes, in order.
@@ -181,11 +189,12 @@ impl ClusterSpec {
 
     fn config_with(&self, number: usize, listen: &str, sections: &str) -> String {
         let node = self.node(number);
-        let peers = self
-            .nodes()
-            .iter()
-            .map(|n| format!("  {{ name = {:?}, peer = {:?} }},\n", n.name, n.peer))
-            .collect::<String>();
+        let peer = |number| {
+            let NodeSpec { name, peer, .. } = self.node(number);
+            let peer = if self.is_relayed { self.relay_address(number) } else { peer };
+            format!("  {{ name = {name:?}, peer = {peer:?} }},\n")
+        };
+        let peers: String = (1..=NODES).map(peer).collect();
         let stream = listener("stream", self.stream_port(number).map(|port| format!("127.0.0.1:{port}")));
         let listen = stream + listen;
         let [threads, shards] = self.cores.map(sized_for).unwrap_or_default();
@@ -267,7 +276,7 @@ mod tests {
 
     #[test]
     fn nodes_can_have_the_defaults_of_another_number_of_cores() {
-        for (cores, threads, shards) in [(1, 1, 6), (8, 7, 24), (64, 63, 24)] {
+        for (cores, threads, shards) in [(1, 1, 6), (8, 7, 24), (64, 63, 96)] {
             let config = ClusterSpec { cores: Some(cores), ..ClusterSpec::standard(Path::new("/x")) }.config(1);
             assert!(config.contains(&format!("/data\"\nthreads = {threads}\n\n[listen]")), "{config}");
             assert!(config.contains(&format!("[cluster]\nname = \"local\"\nshards = {shards}\n")), "{config}");
