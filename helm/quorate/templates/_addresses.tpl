@@ -50,3 +50,11 @@ the type and annotations of that one.
 {{- $isTaken := regexMatch "name: .*-management" (toYaml (.Values.extraObjects | default list)) -}}
 {{- if and .Values.ingress.enabled $isWanted (not $isTaken) }}{{ $name }}{{ end -}}
 {{- end }}
+
+{{/* The number of nodes that run, or that ran before all were stopped, which the seeds then keep. 0 without lookup. */}}
+{{- define "quorate.lastSize" -}}
+{{- $name := include "quorate.fullname" . -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default dict | dig "spec" "replicas" 0 | int -}}
+{{- $seeds := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-cluster" $name) | default dict | dig "data" "seeds" "" -}}
+{{ $running | default (splitList "," $seeds | compact | len) }}
+{{- end }}

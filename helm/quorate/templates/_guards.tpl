@@ -34,7 +34,7 @@
 {{- if and .Values.topologyOperator.enabled .Values.auth.existingSecret (not (include "quorate.credentials" . | fromJson).password) -}}
   {{- $wrong = append $wrong (printf "topologyOperator: the Secret %s cannot be read while rendering; disable topologyOperator.enabled, and create a Secret with uri, username and password yourself" .Values.auth.existingSecret) -}}
 {{- end -}}
-{{- range list "definitions" "names" "resources" "pod" "volume" "lookup" "signIn" -}}
+{{- range list "definitions" "names" "resources" "pod" "volume" "start" "lookup" "signIn" -}}
   {{- $wrong = concat $wrong (include (printf "quorate.%sGuard" .) $ | fromJsonArray) -}}
 {{- end -}}
 {{- if $wrong }}{{ fail (printf "\n\n- %s\n" (join "\n- " $wrong)) }}{{ end -}}
@@ -154,6 +154,20 @@
     {{- $wrong = append $wrong (printf "%s %s\n    %s    # repeat for each node\n    %s" $why $what $enlarge $delete) -}}
   {{- end -}}
 {{- end -}}
+{{- end -}}
+{{ toJson $wrong }}
+{{- end }}
+
+{{/* Only a running node can hand over its queues, so a stopped cluster cannot shrink. */}}
+{{- define "quorate.startGuard" -}}
+{{- $wrong := list -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.fullname" .) -}}
+  {{- if and $.Values.replicas (not .spec.replicas) -}}
+    {{- $last := include "quorate.lastSize" $ | int -}}
+    {{- if lt (int $.Values.replicas) $last -}}
+      {{- $wrong = append $wrong (printf "replicas: the cluster was stopped with %d nodes, and only running nodes can hand over their queues; upgrade with replicas: %d first, then scale down" $last $last) -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}
 {{ toJson $wrong }}
 {{- end }}

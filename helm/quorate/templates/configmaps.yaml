@@ -22,6 +22,6 @@ kind: ConfigMap
 metadata: {{- include "quorate.metadata" (list . $name dict $annotations) | nindent 2 }}
 data:
   founders: {{ get $there "founders" | default (include "quorate.peers" (list . .Values.replicas true)) | quote }}
-  seeds: {{ include "quorate.peers" (list . .Values.replicas false) | quote }}
+  seeds: {{ include "quorate.peers" (list . (.Values.replicas | default (include "quorate.lastSize" .)) false) | quote }}
 {{- end }}
 {{- include "quorate.object" (list . "clusterConfigMap" (include "quorate.clusterConfigMap" .)) }}

@@ -45,6 +45,12 @@ pub(super) fn check(helm: &Helm, reference: &Reference, renderings: &[Rendering]
         checks.expect(name, jobs == 1, || {
             format!("an upgrade to fewer nodes has {jobs} Jobs that take nodes out before it")
         });
+        if name == "default" {
+            // The first object of a name is served. Those of the installation add the kinds that a stopped release lacks.
+            let resize =
+                |last: &[Value], nodes: u64| render(&[last, there].concat(), &["--set", &format!("replicas={nodes}")]);
+            check_start(name, there, resize, &mut checks)?;
+        }
         let scaled = objects.clone();
         properties::check(&Rendering { objects, scaled, ..rendering.clone() }, reference, &mut checks);
     }
@@ -69,6 +75,19 @@ fn check_founders(name: &str, there: &[Value], upgraded: &[Value], checks: &mut 
     let holds = founders(there).is_some() && founders(there) == founders(upgraded);
     checks
         .expect(name, holds, || "an upgrade to more nodes changes who founds the cluster: keep `founders`".to_owned());
+}
+
+/// A stopped cluster starts only with all its nodes, also after another upgrade while it was stopped.
+fn check_start(
+    name: &str,
+    there: &[Value],
+    resize: impl Fn(&[Value], u64) -> Result<Vec<Value>>,
+    checks: &mut Checks,
+) -> Result<()> {
+    let stopped = resize(&resize(&resize(there, 5)?, 0)?, 0)?;
+    let is_refused = resize(&stopped, 3).is_err_and(|error| format!("{error:#}").contains("stopped with 5 nodes"));
+    checks.expect(name, is_refused, || "5 -> 0 -> 3 nodes is not refused, and would decommission none".to_owned());
+    resize(&stopped, 5).map(drop)
 }
 
 fn is_before_upgrades(job: &Value) -> bool {

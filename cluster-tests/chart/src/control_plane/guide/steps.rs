@@ -44,7 +44,7 @@ const AFTERWARDS: [Step; 11] = [
     ("a backup that cannot start fails at its deadline", time_out_backup),
     ("a backup, and a queue restored by a Job and from a pipe", restore_queue),
     ("without a majority, the Ingress's Service still answers", lose_majority),
-    ("0 replicas and back", stop_and_start),
+    ("0 replicas and back, but not to fewer", stop_and_start),
     ("larger volumes: no node restarts", enlarge),
     ("recovery from one volume of three", recover),
     ("uninstall, and a new release from a backup", restore_cluster),
@@ -226,6 +226,8 @@ fn lose_majority(guide: &Guide<'_>) -> Result<()> {
 
 fn stop_and_start(guide: &Guide<'_>) -> Result<()> {
     scale(guide.stage, 0, || guide.upgrade(&json!({"replicas": 0})))?;
+    let refusal = guide.upgrade(&json!({"replicas": 2})).err().context("Helm started only two of three nodes")?;
+    ensure!(refusal.to_string().contains("stopped with 3 nodes"), "{refusal}");
     guide.upgrade(&json!({"replicas": 3}))?;
     settle(guide.stage, 3)?;
     expect_orders(guide.stage)
