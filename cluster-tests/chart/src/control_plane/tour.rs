@@ -218,7 +218,7 @@ fn uninstall(stage: &Stage) -> Result<()> {
 pub(super) fn step(name: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
     let begin = Instant::now();
     let result = act();
-    println!("{:7.1} s  {name}{}", begin.elapsed().as_secs_f64(), if result.is_ok() { "" } else { ": FAILED" });
+    println!("{} - {name} ({:.1} s)", if result.is_ok() { "ok" } else { "not ok" }, begin.elapsed().as_secs_f64());
     result.map_err(|error| {
         println!("           {}", format!("{error:#}").replace('\n', "\n           "));
         error.context(name.to_owned())
