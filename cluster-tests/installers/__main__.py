@@ -1,12 +1,12 @@
 """Tests the Ansible role, and its settings for kolla-ansible and openstack-helm, on three hosts with systemd.
 
-Needs root and Debian. This file installs the tools, and runs `scenario.py` in namespaces of its own.
+`cargo xtask test --full --only installers` installs the Debian packages that it needs, and starts it as root.
+This file prepares the hosts' Debian, and runs `scenario.py` in namespaces of its own.
 """
 
 import argparse
 import os
 import platform
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,18 +16,13 @@ from hosts import run
 
 HERE = Path(__file__).resolve().parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "quorate/installers"
-# Programs, and the Debian packages that have them.
-TOOLS = {"ip": "iproute2", "mmdebstrap": "mmdebstrap", "ssh": "openssh-client"}
 HOST_PACKAGES = "adduser,openssh-server,python3,python3-apt,sudo,systemd"
 # Every process in the namespaces ends with the first one.
 UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 
 def install() -> Path:
-    """Installs the tools, and returns the folder with the hosts' Debian."""
-    if missing := [package for tool, package in TOOLS.items() if not shutil.which(tool)]:
-        run("apt-get", "update")
-        run("apt-get", "install", "--yes", "--no-install-recommends", "-oDPkg::Lock::Timeout=600", *missing)
+    """Installs Ansible and the clients, and returns the folder with the hosts' Debian."""
     if not (CACHE / "venv/bin/pip").exists():
         run(sys.executable, "-m", "venv", "--clear", CACHE / "venv")
     run(CACHE / "venv/bin/pip", "install", "--requirement", HERE / "requirements.txt")
@@ -57,9 +52,6 @@ def main() -> int:
     parser.add_argument("old", type=Path, help="the .deb to install")
     parser.add_argument("new", type=Path, nargs="?", help="the .deb to upgrade to; default: the same, renumbered")
     args = parser.parse_args()
-    if os.geteuid() != 0 or not shutil.which("apt-get"):
-        print("skipped: the test hosts need root and Debian")
-        return 0
     debian = install()
     with tempfile.TemporaryDirectory(prefix="quorate-installers-") as folder:
         new = args.new or with_higher_version(args.old, Path(folder))

@@ -87,6 +87,10 @@ pub(crate) fn is_root() -> bool {
 /// # Errors
 /// When the packages cannot be installed.
 pub fn install(packages: &[&str]) -> Result<()> {
+    install_with(&[], packages)
+}
+
+fn install_with(options: &[&str], packages: &[&str]) -> Result<()> {
     if packages.is_empty() {
         return Ok(());
     }
@@ -106,7 +110,7 @@ pub fn install(packages: &[&str]) -> Result<()> {
         command
     };
     // A new machine often runs its unattended upgrades just now.
-    let install = [&["install", "-y", "-o", "DPkg::Lock::Timeout=600"], packages].concat();
+    let install = [&["install", "-y", "-o", "DPkg::Lock::Timeout=600"], options, packages].concat();
     if shell::quiet(&mut apt(&install)).is_err() {
         // The package lists of a fresh machine or image are empty or old.
         shell::quiet(&mut apt(&["update"]))?;
@@ -154,9 +158,11 @@ pub(crate) fn unpack_with_libraries(package: &str) -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Installs those of the Debian packages that are missing.
+/// Installs those of the Debian packages that are missing. What they recommend is left out, since it can change the
+/// machine: QEMU would register itself with the kernel.
 pub(crate) fn ensure(packages: &[&str]) -> Result<()> {
-    install(&packages.iter().copied().filter(|name| !is_installed(name)).collect::<Vec<_>>())
+    let missing: Vec<_> = packages.iter().copied().filter(|name| !is_installed(name)).collect();
+    install_with(&["--no-install-recommends"], &missing)
 }
 
 fn is_installed(package: &str) -> bool {

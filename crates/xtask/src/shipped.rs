@@ -75,7 +75,7 @@ fn check_cpus(broker: &Path) -> Result<()> {
         return Ok(());
     }
     if shell::which(QEMU).is_none() {
-        install::install(&["qemu-user"])?;
+        install::ensure(&["qemu-user"])?;
     }
     for (cpu, code, text) in [("qemu64", 1, " sse4_2 "), ("Nehalem", 1, "requires: pclmulqdq\n"), ("Westmere", 0, "")] {
         let output = Command::new(QEMU).args(["-cpu", cpu]).arg(broker).arg("--version").output()?;
@@ -88,6 +88,11 @@ fn check_cpus(broker: &Path) -> Result<()> {
 
 /// Runs the Ansible role with the `.deb` on three test hosts, after [`check_packages`].
 pub(crate) fn check_installers(root: &Path) -> Result<()> {
+    if !install::is_root() || !install::is_debian() {
+        println!("skipped: the test hosts need Debian and root");
+        return Ok(());
+    }
+    install::ensure(&["iproute2", "mmdebstrap", "openssh-client", "openssl"])?;
     let package = find(&root.join("target/package"), ".deb")?;
     shell::run(Command::new("python3").current_dir(root).args(["-B", "cluster-tests/installers"]).arg(package))
 }
