@@ -57,13 +57,15 @@ def call_as_chart(values: dict[str, Any], chart: str) -> None:
     scheme = "https" if values["tls"]["oslo_messaging"] else "http"
     basic = base64.b64encode(f"{admin['username']}:{admin['password']}".encode()).decode()
     headers = {"Authorization": f"Basic {basic}", "Content-Type": "application/json"}
+    policy = {"vhost": chart, "name": f"ha_ttl_{chart}", "pattern": r"^(?!(amq\.|reply_)).*", "apply-to": "all"}
     for path, body in {
         f"users/{user['username']}": {"password": user["password"], "tags": "user"},
         f"vhosts/{chart}": {},
         f"permissions/{chart}/{user['username']}": dict.fromkeys(["configure", "write", "read"], ".*"),
+        "definitions": {"policies": [policy | {"definition": {"message-ttl": 70000}, "priority": 0}]},
     }.items():
         url = f"{scheme}://{service}:{endpoint['port'][scheme]['default']}/api/{path}"
-        request = Request(url, json.dumps(body).encode(), headers, method="PUT")
+        request = Request(url, json.dumps(body).encode(), headers, method="POST" if path == "definitions" else "PUT")
         urlopen(request, timeout=30, context=ssl.create_default_context(cafile=CA)).close()
     login, port = f"{user['username']}:{quote_plus(user['password'])}", endpoint["port"]["amqp"]["default"]
     nodes = ",".join(f"{login}@{pods['name']}-{number}.{service}:{port}" for number in range(pods["replicas"]))

@@ -134,6 +134,8 @@ def openstack_helm(cluster: Cluster) -> None:
     values = yaml.safe_load(Path("openstack-helm/values.yaml").read_text())
     for chart in values["conf"]:
         openstack.call_as_chart(values, chart)
+    policies = {queue["vhost"]: queue["policy"] for queue in cluster.ctl("queues list") if queue["name"] == "compute"}
+    assert all(policies[chart] == f"ha_ttl_{chart}" for chart in values["conf"]), policies
     ok(f"openstack-helm's URLs carry a call and a fanout cast: {', '.join(values['conf'])}")
 
 
