@@ -1,11 +1,13 @@
 """The checks, in their order: `scenario.py DEBIAN CGROUP OLD.deb NEW.deb`. Each needs those before it."""
 
+import http.client
 import itertools
 import json
 import re
 import socket
 import ssl
 import sys
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -57,6 +59,12 @@ class Cluster:
         return json.loads(self.hosts[-1].run(f"quorate ctl {words} --format json"))
 
 
+def status_at_metrics_port(host: Host, path: str) -> int:
+    with closing(http.client.HTTPConnection(host.address, 15692, timeout=30)) as connection:
+        connection.request("GET", path)
+        return connection.getresponse().status
+
+
 def install(cluster: Cluster) -> None:
     changes = cluster.play()
     assert [node["running"] for node in cluster.ctl("nodes")] == [True] * 3
@@ -66,9 +74,11 @@ def install(cluster: Cluster) -> None:
         assert host.run("find /etc/quorate -type f -perm /o=r ! -name '*.pem'") == ""
         with socket.create_connection((host.address, 25672)) as peer:
             ssl.create_default_context(cafile=openstack.CA).wrap_socket(peer, server_hostname=host.name).close()
-        for port in 5552, 5672, 15672, 15692:
+        for port in 5552, 5672, 15672:
             with socket.socket() as probe:
                 assert probe.connect_ex((host.address, port)), f"{host.name} serves port {port} without TLS"
+        statuses = [status_at_metrics_port(host, path) for path in ("/metrics", "/api/overview", "/")]
+        assert statuses == [200, 404, 404], f"port 15692 of {host.name} must serve only metrics: {statuses}"
     ok(f"the first run founds a cluster of three nodes with TLS and without guest ({changes} changes)")
     before = cluster.restarts()
     assert cluster.play() == 0 and cluster.restarts() == before
