@@ -119,6 +119,8 @@ def reconfigure(cluster: Cluster) -> None:
     assert cluster.restarts()[1:] == before[1:]
     ok("while one node is down, no other is restarted")
 
+    # Reaches systemd's limit of starts, as its own retries sometimes do.
+    cluster.hosts[0].run("systemctl reset-failed quorate; for i in 1 2 3 4 5; do ! systemctl restart quorate; done")
     cluster.play()
     assert_rolling(before, cluster.restarts())
     for host in cluster.hosts:

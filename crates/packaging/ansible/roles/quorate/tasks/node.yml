@@ -47,6 +47,13 @@
     mode: "0640"
   register: quorate_configuration
 
+# After five failed starts in ten seconds, systemd refuses the next. This command fails for a service that never ran.
+- name: Forget failed starts
+  ansible.builtin.command: systemctl reset-failed quorate
+  changed_when: false
+  failed_when: false
+  when: quorate_service.rc != 0
+
 - name: Start or restart the node
   ansible.builtin.systemd:
     name: quorate
