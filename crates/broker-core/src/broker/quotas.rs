@@ -43,11 +43,6 @@ impl Broker {
         Some(queue::STORED_PARTS.into_iter().zip(parts).collect())
     }
 
-    /// Returns whether a tenant's `max-stored-bytes` blocks its publishers.
-    pub fn is_quota_full(&self, tenant: &Tenant) -> bool {
-        self.services.quotas().stored_parts(tenant).is_some_and(|(_, is_full)| is_full)
-    }
-
     /// Returns the virtual hosts that this node holds back, since their queues and bindings take most of its memory.
     pub fn vhosts_held_for_memory(&self) -> Vec<ShortStr> {
         self.services.pressure().held_vhosts()
