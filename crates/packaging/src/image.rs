@@ -97,7 +97,9 @@ pub(crate) fn run(args: &ImageArgs) -> Result<()> {
     fs::rename(&fresh, &file).with_context(|| format!("cannot write {}", file.display()))?;
     println!("{} has the image {}:{version}", file.display(), args.name);
     println!("{}", layout.digest);
-    println!("load it: podman load -i FILE, docker load -i FILE, or ctr --namespace k8s.io images import FILE");
+    println!(
+        "load it: podman pull docker-archive:FILE, docker load -i FILE, or ctr --namespace k8s.io images import FILE"
+    );
     Ok(())
 }
 

@@ -53,7 +53,11 @@ pub(super) fn shards(config: &Config, answered: &BTreeMap<String, Answered>) -> 
     let own = own(config, Bytes::new());
     let plans = || answered.values().map(|answered| answered.plan.as_ref().unwrap_or(&own));
     let configured = plans().map(|plan| plan.shards).max().unwrap_or(0);
-    if configured > 0 { configured } else { plans().map(|plan| plan.shards_for_cores).sum::<u32>().clamp(1, metadata::GROUPS_MAX) }
+    if configured > 0 {
+        configured
+    } else {
+        plans().map(|plan| plan.shards_for_cores).sum::<u32>().clamp(1, metadata::GROUPS_MAX)
+    }
 }
 
 /// Returns why the node that answers at a founder's address cannot be that founder, or cannot found the same cluster;
