@@ -8,3 +8,4 @@ restore:
   file: quorate-20300131T030000Z.backup.zst.age
   volume: { persistentVolumeClaim: { claimName: old-backups } }
   identitySecret: backup-key
+  options: ["--at=2030-01-31T23:59:59Z"]
