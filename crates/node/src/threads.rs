@@ -4,7 +4,7 @@
 //! thread. One core is left to the store, whose threads need it under load; on two cores, one worker serves clients and groups. HTTP has
 //! threads of its own, so that an export of 100,000 queues holds up neither messages nor heartbeats.
 
-use std::{env, io, thread};
+use std::{env, io, thread, time::Duration};
 
 use replication::GroupThreads;
 use tokio::runtime::{Builder, Runtime};
@@ -13,6 +13,8 @@ use tokio::runtime::{Builder, Runtime};
 const TOKIO_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 /// There is a thread for groups for this many cores: the workers, and the one that is left to the store.
 const CORES_PER_GROUP_THREAD: usize = 4;
+/// Idle threads for blocking work take jobs in turn. With tokio's ten seconds, the periodic jobs keep all that a peak has started.
+const BLOCKING_IDLE_MAX: Duration = Duration::from_secs(1);
 
 /// The runtimes for clients and replication.
 pub(crate) struct MessageThreads {
@@ -23,12 +25,12 @@ pub(crate) struct MessageThreads {
 impl MessageThreads {
     /// Starts them. `threads` is the setting `node.threads`.
     pub(crate) fn start(threads: u8) -> io::Result<Self> {
-        let mut clients = Builder::new_multi_thread();
+        let mut clients = builder();
         let mut groups = Vec::new();
         if threads > 0 || env::var_os(TOKIO_VARIABLE).is_none() {
             let workers = workers(threads, thread::available_parallelism().map_or(1, usize::from));
             for _ in 0..group_threads(workers) {
-                groups.push(Builder::new_multi_thread().worker_threads(1).thread_name("raft").enable_all().build()?);
+                groups.push(builder().worker_threads(1).thread_name("raft").enable_all().build()?);
             }
             clients.worker_threads(workers - groups.len());
         }
@@ -43,7 +45,13 @@ impl MessageThreads {
 
 /// Starts the runtime for HTTP.
 pub(crate) fn for_http() -> io::Result<Runtime> {
-    Builder::new_multi_thread().thread_name("http").enable_all().build()
+    builder().thread_name("http").enable_all().build()
+}
+
+fn builder() -> Builder {
+    let mut builder = Builder::new_multi_thread();
+    builder.thread_keep_alive(BLOCKING_IDLE_MAX);
+    builder
 }
 
 fn workers(threads: u8, cores: usize) -> usize {
