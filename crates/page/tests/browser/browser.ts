@@ -72,6 +72,9 @@ export async function expectAccessible(page: Page, what: string): Promise<void> 
   await page.evaluate(axe.source);
   const found = await page.evaluate(async () => {
     const tool = (window as unknown as { axe: typeof axe }).axe;
+    // A note that is still fading in has less contrast.
+    const finite = document.getAnimations().filter((one) => one.effect?.getTiming().iterations !== Infinity);
+    await Promise.allSettled(finite.map((one) => one.finished));
     const { violations } = await tool.run(document, { runOnly: ["wcag2a", "wcag2aa", "wcag21aa", "best-practice"] });
     return violations.map(
       ({ id, nodes }) =>
