@@ -208,7 +208,11 @@ class Size:
         with self.operation("a message to all queues"):
             Client(self.cluster.amqp, "big").call(spec.Exchange.Declare(0, "all", "fanout"))
             self.bind("q{}", "all", self.queues)
-            api("POST", "exchanges/big/all/publish", {"routing_key": "", "payload": "x", "payload_encoding": "string", "properties": {}})
+            api(
+                "POST",
+                "exchanges/big/all/publish",
+                {"routing_key": "", "payload": "x", "payload_encoding": "string", "properties": {}},
+            )
         with self.operation("a backup"):
             done = self.cluster.ctl("backup", "create", self.cluster.folder / "backup")
             assert done.returncode == 0, done.stderr

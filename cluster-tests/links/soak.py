@@ -8,7 +8,6 @@ import contextlib
 import ctypes
 import json
 import mmap
-import os
 import random
 import shutil
 import socket
@@ -193,7 +192,7 @@ class Soak:
         return {"restart_cost": cpu_ns(self.process(name)) / self.empty_start_ns()}
 
     def empty_start_ns(self) -> float:
-        """Returns the CPU time in which an empty node starts now. On a busy machine the same work takes twice as long."""
+        """Returns the CPU time in which an empty node starts now. A busy machine takes up to twice as long."""
         times = []
         for _ in range(3):
             shutil.rmtree(self.empty.folder / "n1", ignore_errors=True)
