@@ -78,13 +78,26 @@ def message(queue: str, properties: spec.BasicProperties) -> bytes:
     return b"".join(part.marshal() for part in parts)
 
 
+def is_raft(thread: Path) -> bool:
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return (thread / "comm").read_text() == "raft\n"
+    return False
+
+
+def start_of(thread: Path) -> float:
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return int((thread / "stat").read_text().split()[21])
+    return float("inf")
+
+
 class Bystander(threading.Thread):
     """Notes the most CPU time that a node's Raft thread has spent while one confirm waited."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         super().__init__(daemon=True)
         tasks = Path(f"/proc/{cluster.processes[node].pid}/task").iterdir()
-        self.clocks = [task / "schedstat" for task in tasks if (task / "comm").read_text().startswith("raft")]
+        # Its threads for blocking work have the same name, and start later.
+        self.clock = min(filter(is_raft, tasks), key=start_of) / "schedstat"
         self.client = Client(cluster.ports[node]["amqp"])
         self.client.call(spec.Queue.Declare(queue=node, durable=True, arguments=QUORUM | {"x-max-length": 1}))
         self.client.call(spec.Confirm.Select())
@@ -92,8 +105,8 @@ class Bystander(threading.Thread):
         self.longest_ms, self.confirms = 0.0, 0
         self.start()
 
-    def cpu_ms(self) -> list[float]:
-        return [int(clock.read_text().split()[0]) / 1e6 for clock in self.clocks]
+    def cpu_ms(self) -> float:
+        return int(self.clock.read_text().split()[0]) / 1e6
 
     def run(self) -> None:
         with contextlib.suppress(OSError, AttributeError):
@@ -101,8 +114,7 @@ class Bystander(threading.Thread):
                 before = self.cpu_ms()
                 self.client.socket.sendall(self.message)
                 self.client.read()
-                spent = (now - then for now, then in zip(self.cpu_ms(), before, strict=True))
-                self.longest_ms = max(self.longest_ms, *spent)
+                self.longest_ms = max(self.longest_ms, self.cpu_ms() - before)
                 self.confirms += 1
                 time.sleep(0.01)
 
@@ -144,9 +156,9 @@ class Size:
         """Waits until the Raft threads have done the steps that an operation has left."""
 
         def busiest_ms() -> float:
-            before = [sum(bystander.cpu_ms()) for bystander in self.bystanders]
+            before = [bystander.cpu_ms() for bystander in self.bystanders]
             time.sleep(1)
-            return max(sum(one.cpu_ms()) - then for one, then in zip(self.bystanders, before, strict=True))
+            return max(one.cpu_ms() - then for one, then in zip(self.bystanders, before, strict=True))
 
         until(lambda: busiest_ms() < 120, "idle Raft threads", PATIENCE_S)
 
