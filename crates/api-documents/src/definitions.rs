@@ -120,12 +120,12 @@ pub struct Policy {
     pub vhost: String,
     /// Its name.
     pub name: String,
-    /// What it sets, and where.
+    /// The policy's pattern, priority and settings.
     #[serde(flatten)]
     pub rule: Rule,
 }
 
-/// What a policy sets, and where.
+/// The settings of a policy, and the objects to which they apply.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Rule {
     /// The names to which it applies.
@@ -154,13 +154,13 @@ pub struct Exchange {
     /// Its type, such as `topic`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Whether it was declared as durable.
+    /// Whether the exchange is durable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durable: Option<bool>,
-    /// Whether it is deleted with its last binding.
+    /// Whether the broker deletes the exchange with its last binding.
     #[serde(default)]
     pub auto_delete: bool,
-    /// Whether only other exchanges may publish to it.
+    /// Whether the exchange takes messages only from other exchanges.
     #[serde(default)]
     pub internal: bool,
     /// The arguments of its declaration.
@@ -182,7 +182,7 @@ pub struct Queue {
     /// Its type, if that is not only in its arguments.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// Whether it survives a restart.
+    /// Whether the queue survives a restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durable: Option<bool>,
     /// Whether it belongs to one connection.

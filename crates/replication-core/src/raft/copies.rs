@@ -38,7 +38,7 @@ impl Copies {
         self.changed.notify_waiters();
     }
 
-    /// Notes that a follower no longer had an entry in memory.
+    /// Notes that a follower's cache lacks an entry that a delivery has named.
     pub(crate) fn missed(&self, node: NodeId) {
         if let Some(copy) = self.followers.lock().get_mut(&node) {
             copy.missed_at = Some(Instant::now());
