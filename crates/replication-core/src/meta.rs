@@ -11,3 +11,4 @@ pub mod members;
 pub(crate) mod proposals;
 pub mod replay;
 pub mod supervisor;
+mod write_turn;

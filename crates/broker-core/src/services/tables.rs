@@ -42,8 +42,10 @@ impl Tables {
     /// Starts anew from the whole of metadata.
     pub(crate) fn rebuild(&self, machine: &Machine) {
         let rebuilt = from_machine(machine);
-        *self.table.write() = rebuilt;
+        let replaced = std::mem::replace(&mut *self.table.write(), rebuilt);
         self.version.fetch_add(1, Ordering::AcqRel);
+        // Outside the lock, since it takes long for a large table.
+        drop(replaced);
     }
 }
 

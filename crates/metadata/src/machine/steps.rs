@@ -9,7 +9,7 @@ use super::Machine;
 use crate::{Command, Destination, Event, Reply, binding::BindingKey, commands};
 
 /// The bindings or queues that one step changes.
-pub(super) const STEP_OBJECTS: usize = 1000;
+pub(super) const STEP_OBJECTS: usize = 500;
 
 /// What the earlier steps of one command have done.
 #[derive(Debug, Default)]

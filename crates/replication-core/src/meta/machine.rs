@@ -21,7 +21,9 @@ use types::{Blob, GroupId, NodeId};
 use crate::{
     api::{AppliedChange, MetadataObserver, MetadataUnavailable},
     machine::{Encoded, EntryAt, Frozen, Machine},
-    meta::{applied_everywhere::Spread, changes::Changes, members::Members, proposals::Proposals},
+    meta::{
+        applied_everywhere::Spread, changes::Changes, members::Members, proposals::Proposals, write_turn::WriteTurn,
+    },
     metrics,
     peers::{Peers, liveness::Liveness, wire},
     raft::batcher::{self, Batcher, Route, Submission},
@@ -30,13 +32,15 @@ use crate::{
 
 /// How long a proposal waits for a majority.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often it waits that long behind a large command.
+const ANSWER_TIMEOUTS_MAX: u32 = 6;
 /// How long an answer is held back until the other live nodes have applied the change. A node that takes longer is not
 /// waited for.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Most proposals of this node that wait for an answer.
 const PENDING_MAX: usize = 65_536;
 /// Other tasks get the thread after so many changes. Metadata with more objects is encoded on another thread.
-const STEP_EVENTS: usize = 2000;
+const STEP_EVENTS: usize = 500;
 /// Size of a proposal's origin: node, incarnation and number.
 pub(super) const ORIGIN_BYTES: usize = 24;
 
@@ -55,6 +59,8 @@ pub struct MetaState {
     /// Mirrors the machine's data format, for readers that cannot lock it.
     pub(crate) format: batcher::ClusterFormat,
     spread: Arc<Spread>,
+    /// Counts the steps after which an entry was unfinished.
+    steps: AtomicUsize,
 }
 
 /// What this node knows of the others, and the ways to reach them.
@@ -88,6 +94,7 @@ impl MetaState {
             changes: Changes::default(),
             format: Arc::default(),
             spread: Arc::default(),
+            steps: AtomicUsize::new(0),
         }
     }
 
@@ -121,7 +128,7 @@ impl MetaState {
         let this = Arc::clone(self);
         async move {
             let id = sent?;
-            let Ok(Ok((index, reply))) = tokio::time::timeout(ANSWER_TIMEOUT, answer).await else {
+            let Some((index, reply)) = this.await_answer(answer).await else {
                 this.pending.lock().waiting.remove(&id);
                 return Err(MetadataUnavailable);
             };
@@ -136,6 +143,20 @@ impl MetaState {
             });
             Ok(AppliedChange { reply, spread })
         }
+    }
+
+    /// Waits for [`ANSWER_TIMEOUT`], and again if this node has meanwhile worked on a large entry.
+    async fn await_answer<T>(&self, mut answer: oneshot::Receiver<T>) -> Option<T> {
+        for _ in 0..ANSWER_TIMEOUTS_MAX {
+            let steps = self.steps.load(Ordering::Relaxed);
+            if let Ok(answer) = tokio::time::timeout(ANSWER_TIMEOUT, &mut answer).await {
+                return answer.ok();
+            }
+            if self.steps.load(Ordering::Relaxed) == steps {
+                break;
+            }
+        }
+        None
     }
 
     /// Proposes a command, and waits for the answer and for the live nodes.
@@ -235,6 +256,7 @@ pub struct MetaMachine {
     batcher: Arc<Batcher>,
     proposals: Proposals,
     unfinished: Option<Unfinished>,
+    turn: WriteTurn,
     last_command: Option<&'static str>,
     next_index: Option<u64>,
     encoding: Arc<Encoding>,
@@ -272,6 +294,7 @@ impl MetaMachine {
             batcher,
             proposals: Proposals::default(),
             unfinished: None,
+            turn: WriteTurn::default(),
             last_command: None,
             next_index: None,
             encoding: Arc::default(),
@@ -283,14 +306,19 @@ impl MetaMachine {
         self.next_index
     }
 
-    /// Applies the waiting chunks until a command is left unfinished, or the step has changed much.
+    /// Applies the waiting chunks until a command is left unfinished, the step has changed much, or a reader is in the way.
     fn apply_chunks(&mut self, entry: &mut Unfinished) {
         let mut changes = 0;
         while changes < STEP_EVENTS {
             let next = entry.begun.take().or_else(|| self.next_proposal(entry));
             let Some((proposal, mut progress)) = next else { return };
             self.last_command = Some(proposal.command.describe());
-            let (reply, events) = self.state.machine.write().apply_step(&proposal.command, entry.now, &mut progress);
+            let Some(mut machine) = self.turn.try_write(&self.state.machine) else {
+                entry.begun = Some((proposal, progress));
+                return;
+            };
+            let (reply, events) = machine.apply_step(&proposal.command, entry.now, &mut progress);
+            drop(machine);
             self.state.mirror_format();
             // Observers hear of a change before the answer is given: who is answered sees it.
             if !events.is_empty() {
@@ -362,6 +390,7 @@ impl Machine for MetaMachine {
         self.apply_chunks(&mut entry);
         if entry.begun.is_some() || !entry.chunks.is_empty() {
             self.unfinished = Some(entry);
+            self.state.steps.fetch_add(1, Ordering::Relaxed);
             return;
         }
         self.state.peers.broadcast(&wire::applied(entry.at.index));

@@ -37,6 +37,9 @@ use crate::{
 /// How long a replaced leader still acts on its own entries, so that a leadership transfer loses none of their outcomes. A
 /// partition takes longer than this to time out a link, and with it the node's consumers.
 const HANDOVER_GRACE: Duration = Duration::from_secs(1);
+/// The bounds of the rest between two steps of an entry.
+const REST_MIN: Duration = Duration::from_millis(1);
+const REST_MAX: Duration = Duration::from_millis(50);
 
 /// Applies a group's committed entries to its machine, as openraft's state machine.
 #[derive(Debug)]
@@ -138,7 +141,7 @@ impl<M: Machine> StateMachine<M> {
         !self.lease.has_majority(self.node, term, HANDOVER_GRACE, &voters, |_| true)
     }
 
-    /// Applies an entry, and lets other tasks run between its steps.
+    /// Applies an entry. After each of its steps the thread rests for as long, so that a node with few cores goes on serving.
     async fn apply_in_steps(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) {
         let mut begun = Instant::now();
         self.begin_entry(log_id, payload);
@@ -148,7 +151,7 @@ impl<M: Machine> StateMachine<M> {
                 if !self.machine.lock().has_steps() {
                     break;
                 }
-                tokio::task::yield_now().await;
+                tokio::time::sleep(begun.elapsed().clamp(REST_MIN, REST_MAX)).await;
                 begun = Instant::now();
                 self.machine.lock().step();
             }

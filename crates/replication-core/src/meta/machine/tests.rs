@@ -131,3 +131,32 @@ fn a_snapshot_without_seen_proposals_is_read() {
     world.machine.restore(old).unwrap();
     assert_eq!(world.description(), "one");
 }
+
+#[test]
+fn a_change_gives_way_to_a_reader_and_is_applied_afterwards() {
+    let mut world = World::new();
+    let mut answer = world.propose("one");
+    let state = Arc::clone(&world.state);
+    let reader = state.read();
+    world.apply();
+    world.machine.step();
+    assert!(world.machine.has_steps() && answer.try_recv().is_err());
+    drop(reader);
+    world.machine.step();
+    assert!(!world.machine.has_steps());
+    assert_eq!(answer.try_recv().unwrap().1, Reply::Done(Change::Created));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_proposal_waits_longer_only_behind_an_unfinished_entry() {
+    let mut world = World::new();
+    let state = Arc::clone(&world.state);
+    let (answer, start) = (world.propose("one"), tokio::time::Instant::now());
+    let mut waiting = std::pin::pin!(state.await_answer(answer));
+    assert!(futures_util::FutureExt::now_or_never(&mut waiting).is_none());
+    let reader = state.read();
+    world.apply();
+    drop(reader);
+    assert!(waiting.await.is_none());
+    assert_eq!(start.elapsed(), 2 * ANSWER_TIMEOUT);
+}
