@@ -15,8 +15,8 @@ const _: () = assert!(COLUMNS_MAX <= COLUMN_BIT, "the number of a column must fi
 const IDLE_MS: u64 = 60_000;
 /// A longer definition ends with its last consumer. It is costly, and mostly a list of ids that never comes again. Unit: bytes.
 const IDLE_BYTES_MAX: usize = 1024;
-/// The most labels and values of one job. Applying that many takes some ten milliseconds.
-const JOB_LABELS_MAX: usize = 8192;
+/// The most labels and values of one job. Applying that many takes up to 20 ms, if each copies a block that a checkpoint shares.
+const JOB_LABELS_MAX: usize = 2048;
 /// The most log entries whose bodies a job has in memory.
 const JOB_ENTRIES_MAX: usize = 64;
 /// The size of the bodies at which a job ends. Unit: bytes.

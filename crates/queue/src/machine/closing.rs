@@ -6,16 +6,21 @@ use capabilities::Capability;
 use types::{QueueId, SessionId};
 
 use super::{COMMAND_WORK_MIN, ENTRY_WORK_MAX};
-use crate::{Machine, Outcome};
+use crate::{Machine, Outcome, number};
 
-/// What ending a session in one queue takes of an entry's work.
-const CLOSING_WORK: u64 = 16;
+/// What ending a session in one queue takes of an entry's work. It is high because all groups of a thread do that at once.
+const CLOSING_WORK: u64 = 100;
 
 impl Machine {
     /// Ends sessions in queues and streams. The caller has removed these pairs from the index.
-    pub(crate) fn close_sessions(&mut self, pairs: impl Iterator<Item = (SessionId, QueueId)>, out: &mut Outcome) {
-        for (done, (session, id)) in (0..).zip(pairs) {
-            let has_budget = done < COMMAND_WORK_MIN || self.entry_work < ENTRY_WORK_MAX;
+    pub(crate) fn close_sessions(
+        &mut self,
+        pairs: impl ExactSizeIterator<Item = (SessionId, QueueId)>,
+        out: &mut Outcome,
+    ) {
+        let are_few = number::count(pairs.len()) <= COMMAND_WORK_MIN;
+        for (session, id) in pairs {
+            let has_budget = are_few || self.entry_work < ENTRY_WORK_MAX;
             if has_budget || !self.has(Capability::BoundedCommands) || self.is_stream(id) {
                 self.entry_work += CLOSING_WORK;
                 self.close_session_in(id, session, out);
