@@ -48,7 +48,12 @@ async fn ask_new(peers: &Replication, request: ManagementRequest) -> Vec<(u64, V
         peers.nodes().into_iter().filter(|node| *node != here && peers.peer_has(*node, Capability::NodeStatistics));
     let asked = others.map(|node| {
         let answer = peers.request(node, request.clone().into(), STATISTICS_LIMIT);
-        async move { Some((node.0, serde_json::from_slice(&answer.await.ok()?).ok()?)) }
+        async move {
+            let answer = answer.await.ok()?;
+            // The statistics of 100,000 queues have megabytes.
+            let parsed = tokio::task::spawn_blocking(move || serde_json::from_slice(&answer)).await.ok()?;
+            Some((node.0, parsed.ok()?))
+        }
     });
     futures_util::future::join_all(asked).await.into_iter().flatten().collect()
 }

@@ -37,11 +37,8 @@ struct Head {
 }
 
 impl Heads {
-    /// Takes the current positions, and reads the messages that are new. Queues that have waited longest come first.
-    pub(super) async fn refresh<F>(&mut self, positions: &[Position], tick: u64, read: impl Fn(Position) -> F)
-    where
-        F: Future<Output = Option<BasicProperties>>,
-    {
+    /// Takes the current positions, and returns the queues to read next. Those that have waited longest come first. Blocks.
+    pub(super) fn follow(&mut self, positions: &[Position], tick: u64) -> Vec<QueueId> {
         let mut before = std::mem::take(&mut self.0);
         for &position in positions {
             let unread = |waits_since| Head { position, is_read: false, timestamp: None, waits_since };
@@ -52,11 +49,19 @@ impl Heads {
             };
             self.0.insert(position.queue, head);
         }
-        let mut due: Vec<&mut Head> = self.0.values_mut().filter(|head| !head.is_read).collect();
+        let mut due: Vec<&Head> = self.0.values().filter(|head| !head.is_read).collect();
         due.sort_unstable_by_key(|head| head.waits_since);
-        due.truncate(READS_MAX);
+        due.into_iter().take(READS_MAX).map(|head| head.position.queue).collect()
+    }
+
+    /// Reads the oldest messages of these queues.
+    pub(super) async fn read<F>(&mut self, due: Vec<QueueId>, tick: u64, read: impl Fn(Position) -> F)
+    where
+        F: Future<Output = Option<BasicProperties>>,
+    {
         let deadline = Instant::now() + READS_TIMEOUT;
-        for head in due {
+        for queue in due {
+            let Some(head) = self.0.get_mut(&queue) else { continue };
             head.waits_since = tick;
             let Ok(properties) = timeout_at(deadline, read(head.position)).await else { break };
             head.is_read = properties.is_some();
@@ -91,7 +96,8 @@ mod tests {
     /// Takes a sample in which each message that is read has the tick as its timestamp. Returns the queues that were read.
     async fn sample(heads: &mut Heads, positions: &[Position], tick: u64) -> Vec<QueueId> {
         let properties = BasicProperties { timestamp: Some(tick), ..BasicProperties::default() };
-        heads.refresh(positions, tick, |_| ready(Some(properties.clone()))).await;
+        let due = heads.follow(positions, tick);
+        heads.read(due, tick, |_| ready(Some(properties.clone()))).await;
         positions.iter().map(|position| position.queue).filter(|queue| heads.timestamp(*queue) == Some(tick)).collect()
     }
 
@@ -116,7 +122,8 @@ mod tests {
     async fn a_stalled_disk_leaves_no_outdated_timestamp() {
         let mut heads = Heads::default();
         sample(&mut heads, &positions(1, 1), 1).await;
-        heads.refresh(&positions(1, 2), 2, |_| pending()).await;
+        let due = heads.follow(&positions(1, 2), 2);
+        heads.read(due, 2, |_| pending()).await;
         assert_eq!(heads.timestamp(QueueId(0)), None);
         assert_eq!(sample(&mut heads, &positions(1, 2), 3).await, [QueueId(0)]);
     }

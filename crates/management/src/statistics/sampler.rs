@@ -6,6 +6,8 @@ use broker_core::Broker;
 use metadata::Queue;
 use metrics_exporter_prometheus::PrometheusHandle;
 use replication::clock;
+use serde_json::Value;
+use tokio::task::{JoinError, spawn_blocking};
 use types::{GroupId, NodeId, QueueId};
 
 use super::{
@@ -42,49 +44,49 @@ impl Statistics {
     pub(crate) async fn run(self: Arc<Self>, here: SampledNode) {
         let (this, first) = (Arc::clone(&self), here.clone());
         // Its only failure is a panic, which the runtime has reported.
-        tokio::task::spawn_blocking(move || this.measure(&first, QueueMemory::default())).await.ok();
+        spawn_blocking(move || this.measure(&first, QueueMemory::default())).await.ok();
         let mut heads = Heads::default();
         loop {
             let now = clock::now().0;
             let next = (now / 1000 / TICK_S + 1) * TICK_S * 1000;
             tokio::time::sleep(Duration::from_millis(next - now)).await;
-            self.count(&here, &mut heads).await;
+            heads = self.count(&here, heads).await.unwrap_or_default();
         }
     }
 
-    /// Counts now.
-    async fn count(self: &Arc<Self>, here: &SampledNode, heads: &mut Heads) {
+    /// Counts now. All work that grows with the queues is done on other threads than those of the clients. It fails only by a
+    /// panic, which the runtime has reported.
+    async fn count(self: &Arc<Self>, here: &SampledNode, mut heads: Heads) -> Result<Heads, JoinError> {
         let view = &here.view;
         let tick = clock::now().0 / 1000 / TICK_S;
         let question = StatisticsQuestion { known: self.known(view, tick), groups: missing_groups(view) };
         let (answers, ()) = tokio::join!(view.ask_statistics(question.clone()), tokio::time::sleep(SAMPLE_DELAY));
         let cluster = view.cluster();
-        let others = answers.into_iter().filter_map(|(node, answer)| {
-            let mut news: News = serde_json::from_value(answer).ok()?;
-            news.counted.get_or_insert_with(|| groups_of(&cluster, node));
-            Some(Other { node, is_all: !question.known.contains(&node), news })
-        });
-        let others: Vec<Other> = others.collect();
         let node = view.node_id();
         let groups = if self.is_starting() { BTreeSet::new() } else { groups_of(&cluster, node) };
-        // With many queues, each blocking step takes some milliseconds. It fails only by a panic, which the runtime has reported.
         let visited = here.clone();
-        let visiting = tokio::task::spawn_blocking(move || own(&*visited.view, &visited.broker, groups));
-        let Ok(mut own) = visiting.await else { return };
-        heads.refresh(&own.heads, tick, |position| heads::read(&here.broker, position)).await;
-        for (_, queue, levels) in &mut own.levels {
-            levels.head_timestamp = heads.timestamp(*queue);
-        }
+        let visiting = spawn_blocking(move || {
+            let own = own(&*visited.view, &visited.broker, groups);
+            let due = heads.follow(&own.heads, tick);
+            (own, heads, due)
+        });
+        let (mut own, mut heads, due) = visiting.await?;
+        heads.read(due, tick, |position| heads::read(&here.broker, position)).await;
         let (this, here) = (Arc::clone(self), here.clone());
-        let counted = tokio::task::spawn_blocking(move || {
+        let counting = spawn_blocking(move || {
+            for (_, queue, levels) in &mut own.levels {
+                levels.head_timestamp = heads.timestamp(*queue);
+            }
+            let others = others(answers, &question, &cluster);
             this.measure(&here, own.depths.memory);
             // In the order in which requests take them.
             let machine = here.broker.read_metadata();
             this.state.write().update(&machine, tick, node, own, others);
             drop(machine);
             this.measure_lag(&here.broker);
+            heads
         });
-        counted.await.ok();
+        counting.await
     }
 
     /// Samples the node's resource usage. Blocks.
@@ -118,6 +120,16 @@ impl Statistics {
         let state = self.state.read();
         view.cluster().nodes.iter().map(|node| node.id).filter(|node| state.sources.is_known(*node, tick)).collect()
     }
+}
+
+/// Decodes the answers of the other nodes.
+fn others(answers: Vec<(u64, Value)>, question: &StatisticsQuestion, cluster: &ClusterView) -> Vec<Other> {
+    let others = answers.into_iter().filter_map(|(node, answer)| {
+        let mut news: News = serde_json::from_value(answer).ok()?;
+        news.counted.get_or_insert_with(|| groups_of(cluster, node));
+        Some(Other { node, is_all: !question.known.contains(&node), news })
+    });
+    others.collect()
 }
 
 /// The groups of which this node has no replica.
