@@ -84,20 +84,13 @@ def is_raft(thread: Path) -> bool:
     return False
 
 
-def start_of(thread: Path) -> float:
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        return int((thread / "stat").read_text().split()[21])
-    return float("inf")
-
-
 class Bystander(threading.Thread):
     """Notes the most CPU time that a node's Raft thread has spent while one confirm waited."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         super().__init__(daemon=True)
         tasks = Path(f"/proc/{cluster.processes[node].pid}/task").iterdir()
-        # Its threads for blocking work have the same name, and start later.
-        self.clock = min(filter(is_raft, tasks), key=start_of) / "schedstat"
+        self.clock = next(filter(is_raft, tasks)) / "schedstat"
         self.client = Client(cluster.ports[node]["amqp"])
         self.client.call(spec.Queue.Declare(queue=node, durable=True, arguments=QUORUM | {"x-max-length": 1}))
         self.client.call(spec.Confirm.Select())

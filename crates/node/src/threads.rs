@@ -4,7 +4,12 @@
 //! thread. One core is left to the store, whose threads need it under load; on two cores, one worker serves clients and groups. HTTP has
 //! threads of its own, so that an export of 100,000 queues holds up neither messages nor heartbeats.
 
-use std::{env, io, thread, time::Duration};
+use std::{
+    env, io,
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+    time::Duration,
+};
 
 use replication::GroupThreads;
 use tokio::runtime::{Builder, Runtime};
@@ -30,7 +35,7 @@ impl MessageThreads {
         if threads > 0 || env::var_os(TOKIO_VARIABLE).is_none() {
             let workers = workers(threads, thread::available_parallelism().map_or(1, usize::from));
             for _ in 0..group_threads(workers) {
-                groups.push(builder().worker_threads(1).thread_name("raft").enable_all().build()?);
+                groups.push(group_runtime()?);
             }
             clients.worker_threads(workers - groups.len());
         }
@@ -46,6 +51,13 @@ impl MessageThreads {
 /// Starts the runtime for HTTP.
 pub(crate) fn for_http() -> io::Result<Runtime> {
     builder().thread_name("http").enable_all().build()
+}
+
+/// Starts one `raft` thread. Its runtime's later threads, which do blocking work, have another name.
+fn group_runtime() -> io::Result<Runtime> {
+    let has_worker = AtomicBool::new(false);
+    let name = move || if has_worker.swap(true, Ordering::Relaxed) { "raft-blocking" } else { "raft" }.to_owned();
+    builder().worker_threads(1).thread_name_fn(name).enable_all().build()
 }
 
 fn builder() -> Builder {
@@ -69,6 +81,14 @@ mod tests {
     #[test]
     fn one_core_is_left_to_the_store_unless_the_setting_says_otherwise() {
         assert_eq!([1, 2, 8].map(|cores| workers(0, cores)), [1, 1, 7]);
+    }
+
+    #[test]
+    fn only_the_worker_of_a_group_runtime_is_named_raft() {
+        let name = || thread::current().name().unwrap().to_owned();
+        let runtime = group_runtime().unwrap();
+        let tasks = [runtime.spawn(async move { name() }), runtime.spawn_blocking(name)];
+        assert_eq!(tasks.map(|task| runtime.block_on(task).unwrap()), ["raft", "raft-blocking"]);
     }
 
     #[test]
