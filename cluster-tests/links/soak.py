@@ -44,8 +44,9 @@ class Soak:
     """The cluster, its clock, and the load."""
 
     def __init__(self, folder: Path, shim: Path) -> None:
-        # The timer of checkpoints does not follow the wall clock.
-        self.cluster = Cluster(folder, 3, "storage.scrub_interval_hours = 1\nstorage.checkpoint_entries = 1000")
+        # The timer of checkpoints does not follow the wall clock. A restart's cost rises from one checkpoint to the
+        # next, and a large state waits for 20 times these entries: each third of the run needs several such periods.
+        self.cluster = Cluster(folder, 3, "storage.scrub_interval_hours = 1\nstorage.checkpoint_entries = 100")
         (folder / "empty").mkdir()
         self.empty = Cluster(folder / "empty", 1)
         self.mqtt = {name: next(PORTS) for name in self.cluster.ports}
