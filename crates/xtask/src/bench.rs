@@ -10,6 +10,7 @@ mod floor;
 mod latency_plot;
 mod leaders;
 mod load;
+mod memory;
 mod mqtt;
 mod nats;
 mod outcome;

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::{Broker, activity::Activity, asking::Asking, outcome::Outcome, usage::Usage, work::Load};
+use super::{Broker, activity::Activity, asking::Asking, memory, outcome::Outcome, usage::Usage, work::Load};
 use crate::{cluster::Cluster, process::KillOnDrop, shell};
 
 /// How many queues one client declares or deletes.
@@ -84,10 +84,12 @@ impl Generator<'_> {
     fn run_at(&self, arguments: &str, seconds: u32, uris: &str) -> Result<Outcome> {
         let (pids, warmup) = (self.pids(), warmup(seconds));
         let (used, active) = (Usage::of(self.broker)?, Activity::of(&self.broker.pids)?);
-        let report = self.report(&format!("run --seconds {seconds} {arguments}{warmup}{pids}"), uris)?;
+        let arguments = format!("run --seconds {seconds} {arguments}{warmup}{pids}");
+        let (report, peak_mib) = memory::with_peak_mib(&self.broker.pids, || self.report(&arguments, uris));
+        let report = report?;
         // The threads of other brokers do not have fixed jobs.
         let busiest = Activity::of(&self.broker.pids)?.busiest_since(&active).filter(|_| !self.broker.http.is_empty());
-        Outcome::read(&report, &Usage { busiest, ..Usage::of(self.broker)?.since(&used) })
+        Outcome::read(&report, &Usage { busiest, peak_mib, ..Usage::of(self.broker)?.since(&used) })
     }
 
     fn on_followers(&self, arguments: &str) -> Result<Outcome> {

@@ -20,7 +20,7 @@ use serde::Deserialize;
 use super::{
     BenchArgs, Broker, PORT_OFFSET, RABBITMQ, Series, end,
     load::Generator,
-    table, take_turns,
+    memory, table, take_turns,
     work::{self, Work},
 };
 use crate::{
@@ -226,9 +226,6 @@ fn survivors_cpu_seconds(broker: &Broker) -> Result<f64> {
 /// Lets the nodes settle, and returns the resident memory of each.
 fn idle_memory_kib(broker: &Broker, wait: Duration) -> Result<Vec<f64>> {
     thread::sleep(wait);
-    let resident = |pid: &u32| -> Option<f64> {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.split_whitespace().next()?.parse().ok()
-    };
-    broker.pids.iter().map(|pid| resident(pid).with_context(|| format!("process {pid} has ended"))).collect()
+    let resident = |pid: &u32| memory::resident_kib(*pid).with_context(|| format!("process {pid} has ended"));
+    broker.pids.iter().map(resident).collect()
 }

@@ -21,7 +21,7 @@ pub(super) struct Outcome {
     pub(super) p99_ms: Option<f64>,
     /// 999 of a thousand waited less than this.
     pub(super) p999_ms: Option<f64>,
-    /// Resident memory of all nodes at the end.
+    /// The most resident memory that all nodes had together.
     pub(super) memory_mib: Option<f64>,
     /// How often the threads of the busiest node were woken. Unit: per second.
     pub(super) wakes: Option<f64>,
@@ -85,7 +85,6 @@ struct Pass {
 struct Cpu {
     us_per_message: f64,
     cores: f64,
-    rss_bytes: f64,
 }
 
 impl Outcome {
@@ -99,7 +98,7 @@ impl Outcome {
         Ok(Outcome {
             cpu_us: stage.brokers.as_ref().map(|cpu| cpu.us_per_message),
             cores: stage.brokers.as_ref().map(|cpu| cpu.cores),
-            memory_mib: stage.brokers.as_ref().map(|cpu| cpu.rss_bytes / f64::from(1 << 20)),
+            memory_mib: used.peak_mib,
             store_factor: factor(&used.store, published),
             network_factor: factor(used.between_nodes.as_slice(), published),
             ceiling: used.busiest.map(|busiest| stage.total.sent / busiest.seconds),

@@ -20,7 +20,7 @@ pub(super) const TABLES: [&[Column]; 4] = [
     &[("p50 ms", |o| o.p50_ms, 2), ("p99 ms", |o| o.p99_ms, 2), ("p99.9 ms", |o| o.p999_ms, 1)],
     &[
         ("RocksDB bytes/byte", |o| o.store_factor, 2),
-        ("memory MiB", |o| o.memory_mib, 0),
+        ("peak memory MiB", |o| o.memory_mib, 0),
         ("wake-ups/s", |o| o.wakes, 0),
     ],
     &[

@@ -23,19 +23,21 @@ pub(super) struct Usage {
     /// Bytes that all nodes have sent each other.
     pub(super) between_nodes: Option<u64>,
     pub(super) busiest: Option<Busiest>,
+    /// The most resident memory that all nodes had together.
+    pub(super) peak_mib: Option<f64>,
 }
 
 impl Usage {
     pub(super) fn of(broker: &Broker) -> Result<Self> {
         let store = broker.http.iter().map(|address| written_by_store(address)).collect::<Result<_>>()?;
-        Ok(Usage { store, between_nodes: broker.relay.as_ref().map(Relay::bytes), busiest: None })
+        Ok(Usage { store, between_nodes: broker.relay.as_ref().map(Relay::bytes), ..Usage::default() })
     }
 
     /// The bytes written since an earlier reading.
     pub(super) fn since(&self, before: &Usage) -> Usage {
         let store = self.store.iter().zip(&before.store).map(|(now, then)| now.saturating_sub(*then)).collect();
         let between_nodes = self.between_nodes.zip(before.between_nodes).map(|(now, then)| now - then);
-        Usage { store, between_nodes, busiest: None }
+        Usage { store, between_nodes, ..Usage::default() }
     }
 }
 
