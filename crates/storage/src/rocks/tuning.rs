@@ -45,6 +45,8 @@ pub(super) fn database(
     // Obsolete files and memtables are deleted in the background, not by the thread that used them last.
     db.set_avoid_unnecessary_blocking_io(true);
     db.set_max_total_wal_size(as_u64(sizes.wal));
+    // Each byte of the log passes this buffer. At this size it is still in the CPU's cache when the kernel copies it.
+    db.set_writable_file_max_buffer_size(as_u64(256 * KIB));
     db.set_bytes_per_sync(as_u64(MIB));
     db.set_max_background_jobs(i32::from(options.background_jobs.max(2)));
     db.set_max_subcompactions(1);
