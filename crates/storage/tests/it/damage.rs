@@ -384,7 +384,9 @@ fn a_rebuild_writes_no_blob_file_again_and_its_table_can_be_compacted() {
     let blobs = files(&folder, "blob");
     let left_out = damage::rebuild(data.path(), &options(), &|_, _| None).unwrap();
     assert!((1..=11).contains(&left_out), "one block: {left_out}");
-    let (store, blanked) = (open(&folder), table_of(&folder, "rbody"));
+    // Before the store is open, which may compact it at once.
+    let blanked = table_of(&folder, "rbody");
+    let store = open(&folder);
     until("the table is compacted", || !blanked.exists());
     assert_eq!(files(&folder, "blob"), blobs);
     assert_eq!(unreadable(&store).len(), usize::try_from(left_out).unwrap());
