@@ -40,6 +40,9 @@ const HANDOVER_GRACE: Duration = Duration::from_secs(1);
 /// The bounds of the rest between two steps of an entry.
 const REST_MIN: Duration = Duration::from_millis(1);
 const REST_MAX: Duration = Duration::from_millis(50);
+/// After a longer entry the thread rests too. Another group's entry needs dozens of polls, and after a mere yield each of them
+/// could wait for one more such entry.
+const LONG_ENTRY: Duration = Duration::from_millis(5);
 
 /// Applies a group's committed entries to its machine, as openraft's state machine.
 #[derive(Debug)]
@@ -142,7 +145,8 @@ impl<M: Machine> StateMachine<M> {
     }
 
     /// Applies an entry. After each of its steps the thread rests for as long, so that a node with few cores goes on serving.
-    async fn apply_in_steps(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) {
+    /// Returns how long the last step took.
+    async fn apply_in_steps(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) -> Duration {
         let mut begun = Instant::now();
         self.begin_entry(log_id, payload);
         if let EntryPayload::Normal(batch) = payload {
@@ -151,7 +155,7 @@ impl<M: Machine> StateMachine<M> {
                 if !self.machine.lock().has_steps() {
                     break;
                 }
-                tokio::time::sleep(begun.elapsed().clamp(REST_MIN, REST_MAX)).await;
+                rest(begun.elapsed()).await;
                 begun = Instant::now();
                 self.machine.lock().step();
             }
@@ -161,6 +165,7 @@ impl<M: Machine> StateMachine<M> {
             witness.applied(self.group, EntryId::from_raft(&log_id), &head, &MachineState(&*self.machine.lock()));
         }
         self.applied = Some(log_id);
+        begun.elapsed()
     }
 
     fn begin_entry(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) {
@@ -197,6 +202,10 @@ impl<M: Machine> StateMachine<M> {
     }
 }
 
+async fn rest(wanted: Duration) {
+    tokio::time::sleep(wanted.clamp(REST_MIN, REST_MAX)).await;
+}
+
 impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
     type SnapshotData = SnapshotData;
     type SnapshotBuilder = Builder;
@@ -212,9 +221,12 @@ impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             self.held_back(|machine| machine.congested().or_else(|| machine.being_encoded())).await;
-            self.apply_in_steps(entry.log_id, &entry.payload).await;
+            let taken = self.apply_in_steps(entry.log_id, &entry.payload).await;
             if let Some(responder) = responder {
                 responder.send(());
+            }
+            if taken > LONG_ENTRY {
+                rest(taken / 4).await;
             }
             if self.machine.lock().is_time_to_yield() {
                 tokio::task::yield_now().await;
