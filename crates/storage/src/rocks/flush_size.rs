@@ -12,8 +12,8 @@ use crate::options::MIB;
 
 /// The smallest size. A flush costs about eight syncs, however little it writes. Unit: bytes.
 const BYTES_MIN: usize = 20 * MIB;
-/// The memtables hold this many times what the last flush wrote.
-const GROWTH: usize = 6;
+/// The memtables hold this many times what a flush writes.
+const GROWTH: usize = 10;
 /// Each store adds a random part of up to this to its sizes. Replicas write the same bytes, and with equal sizes they
 /// would flush at the same moment, so that no majority is without a flush. Unit: percent.
 const JITTER_MAX: usize = 30;
@@ -35,15 +35,16 @@ struct Policy {
     jitter_percent: usize,
     /// The output of all finished flushes.
     flushed: u64,
-    /// The output of the last one.
-    last_flush: usize,
+    /// The output of the last one, or half of the value before if that is more. A log that is truncated after one lucky flush
+    /// has to grow again.
+    usual_flush: usize,
 }
 
 impl FlushSize {
     /// Takes over a manager whose limit is all memory for memtables.
     pub(super) fn new(manager: WriteBufferManager) -> Self {
         let jitter_percent = usize::from(RandomState::new().hash_one(()).to_le_bytes()[0]) % JITTER_MAX;
-        let policy = Policy { memory: manager.get_buffer_size(), jitter_percent, flushed: 0, last_flush: 0 };
+        let policy = Policy { memory: manager.get_buffer_size(), jitter_percent, flushed: 0, usual_flush: 0 };
         FlushSize { manager, policy, unchecked_bytes: 0 }
     }
 
@@ -69,10 +70,11 @@ impl Policy {
             return self.memory;
         }
         if flushed > self.flushed {
-            self.last_flush = usize::try_from(flushed - self.flushed).unwrap_or(usize::MAX);
+            let last_flush = usize::try_from(flushed - self.flushed).unwrap_or(usize::MAX);
+            self.usual_flush = last_flush.max(self.usual_flush / 2);
             self.flushed = flushed;
         }
-        let size = self.last_flush.saturating_mul(GROWTH).max(BYTES_MIN);
+        let size = self.usual_flush.saturating_mul(GROWTH).max(BYTES_MIN);
         size.saturating_add(size / 100 * self.jitter_percent).min(self.memory)
     }
 }
@@ -83,19 +85,19 @@ mod tests {
 
     /// Returns the limits after these checks, all in MiB.
     fn limits<const N: usize>(jitter_percent: usize, checks: [(bool, u64); N]) -> [usize; N] {
-        let mut policy = Policy { memory: 256 * MIB, jitter_percent, flushed: 0, last_flush: 0 };
+        let mut policy = Policy { memory: 256 * MIB, jitter_percent, flushed: 0, usual_flush: 0 };
         checks.map(|(is_flushing, flushed)| policy.limit(is_flushing, flushed << 20).div_ceil(MIB))
     }
 
     #[test]
-    fn the_size_follows_the_last_flush_between_its_bounds() {
-        let checks = [0, 1, 9, 9, 69, 70].map(|flushed| (false, flushed));
-        assert_eq!(limits(0, checks), [20, 20, 48, 48, 256, 20]);
-        assert_eq!(limits(25, checks), [25, 25, 60, 60, 256, 25]);
+    fn the_size_follows_the_last_flushes_between_its_bounds() {
+        let checks = [0, 1, 9, 9, 49, 50, 51, 52, 53, 54].map(|flushed| (false, flushed));
+        assert_eq!(limits(0, checks), [20, 20, 80, 80, 256, 200, 100, 50, 25, 20]);
+        assert_eq!(limits(25, checks), [25, 25, 100, 100, 256, 250, 125, 63, 32, 25]);
     }
 
     #[test]
     fn a_running_flush_leaves_all_memory_to_writers_and_counts_as_a_whole() {
-        assert_eq!(limits(0, [(true, 0), (true, 3), (false, 8)]), [256, 256, 48]);
+        assert_eq!(limits(0, [(true, 0), (true, 3), (false, 8)]), [256, 256, 80]);
     }
 }

@@ -14,9 +14,9 @@ use crate::{
     options::{KIB, MIB},
 };
 
-/// Memtables of each family. Writers stop when all wait for their flush; with more than three, RocksDB would also
-/// throttle them before that.
-const MEMTABLES: u8 = 3;
+/// Memtables of each family. Writers stop when all wait for their flush. Each flush writes the bodies that are in flight, so two
+/// large ones write less than three small ones.
+const MEMTABLES: u8 = 2;
 /// Number of equal shares into which one memtable of each family divides its part of the memory.
 const SHARES: usize = 32;
 /// Number of files in level 0 at which the small families are compacted. Each flush adds one, however small.
@@ -45,8 +45,6 @@ pub(super) fn database(
     // Obsolete files and memtables are deleted in the background, not by the thread that used them last.
     db.set_avoid_unnecessary_blocking_io(true);
     db.set_max_total_wal_size(as_u64(sizes.wal));
-    // Each byte of the log passes this buffer. At this size it is still in the CPU's cache when the kernel copies it.
-    db.set_writable_file_max_buffer_size(as_u64(256 * KIB));
     db.set_bytes_per_sync(as_u64(MIB));
     db.set_max_background_jobs(i32::from(options.background_jobs.max(2)));
     db.set_max_subcompactions(1);
