@@ -92,7 +92,7 @@ table! {
         NodeLoss: "returning a lost node's messages uncounted",
             "The loss of a node can take its consumers' messages over their [delivery limit](queue-arguments.md#delivery-limit)";
         Recall: "recalling unsent messages",
-            "They are marked `redelivered`. Fast consumers get no [reserve](queue-arguments.md#prefetch), so they need twice the prefetch for the same rate";
+            "They are marked `redelivered`. Fast consumers get no [reserve](queue-arguments.md#prefetch), so they need a larger prefetch for the same rate";
         TimeoutNotices: "storing why a consumer has ended",
             "A failover can lose the notice of a consumer timeout. That consumer then gets no more messages, and no error";
         DeclinedMessages: "declining a message in AMQP 1.0", "`undeliverable-here` is treated as `rejected`";

@@ -44,7 +44,7 @@ impl Rig {
     async fn fast_consumer(&mut self) -> Client {
         let mut client = self.consumer().await;
         take(&mut client, 0..400).await;
-        assert_eq!(self.ready().await, 500);
+        assert_eq!(self.ready().await, 400);
         client
     }
 
@@ -97,7 +97,7 @@ async fn slow_commits_do_not_make_a_consumer_slow() {
         rig.fake.release();
     }
     take(&mut client, 200..300).await;
-    assert_eq!(rig.ready().await, 600);
+    assert_eq!(rig.ready().await, 500);
 }
 
 #[tokio::test(start_paused = true)]

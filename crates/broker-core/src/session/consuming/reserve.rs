@@ -1,7 +1,7 @@
 //! Keeps messages at hand for a consumer while it is fast (ADR 0071).
 //!
 //! An ack frees its place in the queue only when it is committed, so a fast consumer would get one window of messages for
-//! each commit. The window is the client's prefetch or link credit. A reserve is a second window that waits in the session,
+//! each commit. The window is the client's prefetch or link credit. A reserve is two more windows that wait in the session,
 //! and it goes back to the queue as soon as the client slows down.
 
 use std::{sync::Arc, time::Duration};
@@ -26,6 +26,8 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(1);
 /// The windows that a client has to take at that rate to get a reserve. Every client takes its first window at once.
 const WINDOWS_TO_START: u32 = 2;
+/// The size of a reserve. With one, a consumer has no more in flight than a usual publisher, and never makes up a lag. Unit: windows.
+const WINDOWS: u64 = 2;
 
 /// One consumer's rate and reserve.
 #[derive(Debug, Default)]
@@ -63,6 +65,11 @@ impl Consumer {
 
     /// Returns the size of the reserve that it gets while it is fast; zero if it never gets one.
     pub(super) fn reserve_size(&self, shared_prefetch: u16) -> u64 {
+        self.window(shared_prefetch) * WINDOWS
+    }
+
+    /// Returns its window; zero if it never gets a reserve.
+    fn window(&self, shared_prefetch: u16) -> u64 {
         // A reserved message counts towards the consumer timeout.
         if self.timeout_ms.is_some() || !self.is_held() || self.is_cancelled {
             return 0;
@@ -77,7 +84,7 @@ impl Consumer {
 
     /// Starts the reserve if the client has become fast. To be called after messages were sent.
     pub(super) fn measure_rate(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32, shared_prefetch: u16) {
-        let size = self.reserve_size(shared_prefetch);
+        let size = self.window(shared_prefetch);
         let reserve = &mut self.reserve;
         if size == 0 || reserve.is_active || reserve.sent == 0 {
             return;
@@ -100,7 +107,7 @@ impl Consuming {
     /// Ends a consumer's reserve unless its client has been fast since the last check.
     pub(crate) fn check_reserve(&mut self, shared: &mut Shared, endpoint: &mut Endpoint, number: u32) {
         let Some(consumer) = self.consumers.get_mut(number) else { return };
-        let size = consumer.reserve_size(self.shared_prefetch);
+        let size = consumer.window(self.shared_prefetch);
         let sent = std::mem::take(&mut consumer.reserve.sent);
         if size > 0 && sent >= size && !consumer.reserve.has_requeued {
             return check_later(shared, endpoint, number);

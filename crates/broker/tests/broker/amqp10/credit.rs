@@ -80,7 +80,7 @@ async fn the_reserve_of_a_link_returns_unmarked_at_a_pause_or_a_detach() {
     for detaches in [false, true] {
         let (fake, _broker, mut client, mut peer) = start().await;
         fake.change(metadata::Command::adopt(DataFormat::V4));
-        fill(&mut client, 300);
+        fill(&mut client, 364);
         let link = peer.receiver(source("/queues/q")).await;
         for _ in 0..3 {
             let messages = peer.receive(link, 64).await;
@@ -96,7 +96,7 @@ async fn the_reserve_of_a_link_returns_unmarked_at_a_pause_or_a_detach() {
         }
         let other = peer.receiver(source("/queues/q")).await;
         let rest = peer.receive(other, 200).await;
-        assert_eq!((rest.len(), rest[0].body().as_str()), (108, "192"));
+        assert_eq!((rest.len(), rest[0].body().as_str()), (172, "192"));
         assert!(rest.iter().all(|message| message.acquisition() == (true, 0)));
     }
 }
