@@ -1,6 +1,7 @@
 //! Deliveries: repeats are dropped, the rest goes to the client as fast as it may and does read.
 
 use replication::{Pace, SessionDelivery};
+use tokio::time::Instant;
 use tracing::debug;
 use types::SeqRange;
 
@@ -48,7 +49,8 @@ impl Consuming {
                 self.credit_due.push(number);
             }
         }
-        let mut has_more = delivery.has_more;
+        let is_behind_gap = delivery.first_seq > consumer.last_seq + 1;
+        let has_more = delivery.has_more;
         for (seq, message) in (delivery.first_seq..).zip(delivery.messages) {
             if seq <= consumer.last_seq {
                 cx.shared.client.tally.repeated += 1;
@@ -58,7 +60,6 @@ impl Consuming {
                     // They are asked for, with these behind them.
                     let (session, last) = (endpoint.session, consumer.last_seq);
                     debug!(%session, number, seq, last, "deliveries are missing");
-                    has_more = true;
                     break;
                 }
                 consumer.last_seq = seq;
@@ -86,7 +87,9 @@ impl Consuming {
         if consumer.stop.is_some() {
             self.credit_due.push(number);
         }
-        if consumer.is_held() && consumer.supply.came(has_more) {
+        if consumer.is_held() && is_behind_gap {
+            consumer.supply.came_behind_gap(Instant::now());
+        } else if consumer.is_held() && consumer.supply.came(has_more) {
             let (group, queue) = (consumer.group, consumer.queue);
             cx.shared.client.services.groups().pace(group, endpoint.key(number), queue, Pace::Pause);
         }

@@ -29,6 +29,8 @@ const SHORT_BYTES: usize = 128 * 1024;
 /// A client that takes this much in that time keeps its read-ahead even then, or it would all be sent many times over.
 const FAST_BYTES: usize = 2 * 1024 * 1024;
 const FAST_TIME: Duration = Duration::from_millis(500);
+/// After this, a gap that is still there is asked for again.
+const GAP_PATIENCE: Duration = Duration::from_secs(1);
 /// Greater than all sequence numbers that come.
 const LAST: u64 = u64::MAX - 1;
 
@@ -41,6 +43,8 @@ pub(crate) struct Supply {
     has_more: bool,
     /// It was asked, and has not answered.
     is_asked: bool,
+    /// Since when deliveries come behind a gap, or when that last made it ask again.
+    gap_at: Option<Instant>,
     /// While memory is short: what was sent since when, in bytes, and whether that was much the last time.
     taken: usize,
     measured_since: Option<Instant>,
@@ -77,12 +81,22 @@ impl Supply {
 
     /// Takes from a delivery whether the leader has more. Returns whether it has to be told to pause.
     pub(crate) fn came(&mut self, has_more: bool) -> bool {
+        self.gap_at = None;
         if std::mem::take(&mut self.is_asked) {
             self.has_more = false;
         }
         let is_too_much = !has_more && self.bytes > PAUSE_ABOVE;
         self.has_more |= has_more || is_too_much;
         is_too_much
+    }
+
+    /// Notes a delivery that lies behind missing ones. All that were on their way follow, so it is no answer to a recent question.
+    pub(crate) fn came_behind_gap(&mut self, now: Instant) {
+        self.has_more = true;
+        if now >= *self.gap_at.get_or_insert(now) + GAP_PATIENCE {
+            self.gap_at = Some(now);
+            self.is_asked = false;
+        }
     }
 
     /// Returns whether it is time to ask the leader for more, once for each part.
@@ -206,6 +220,17 @@ mod tests {
         assert!(supply.asks(false) && !supply.asks(false));
         assert!(!supply.came(true) && supply.asks(false), "that was not all");
         assert!(!supply.came(false) && !supply.asks(false));
+    }
+
+    #[test]
+    fn a_gap_is_asked_for_once_however_many_deliveries_lie_behind_it() {
+        let (mut supply, start) = (Supply::default(), Instant::now());
+        let mut asks_after = |ms| {
+            supply.came_behind_gap(start + Duration::from_millis(ms));
+            supply.asks(false)
+        };
+        assert_eq!([0, 1, 999, 1000, 1001].map(&mut asks_after), [true, false, false, true, false]);
+        assert!(!supply.came(false) && !supply.asks(false), "the answer has closed it");
     }
 
     #[test]
