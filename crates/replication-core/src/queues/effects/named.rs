@@ -15,7 +15,11 @@ use crate::{
 /// Less than this is not worth a look at the followers. Unit: bytes.
 const NAMED_BYTES_MIN: u64 = 1024;
 /// A delivery of this size waits a moment for its node to acknowledge the entry. A spare follower gets smaller entries late.
-const AWAITED_BYTES_MIN: u64 = 32 * 1024;
+const AWAITED_BYTES_MIN: u64 = 64 * 1024;
+
+fn size(delivery: &Delivery) -> u64 {
+    delivery.messages.iter().map(|delivered| u64::from(delivered.size)).sum()
+}
 
 impl Effects {
     /// Sends a delivery without its records, if its node has them in memory. Returns whether it has.
@@ -26,14 +30,17 @@ impl Effects {
         if node == self.node || !is_held {
             return false;
         }
-        let bytes: u64 = messages.iter().map(|delivered| u64::from(delivered.size)).sum();
+        let bytes = size(delivery);
         let indexes = || messages.iter().map(|delivered| delivered.message.index);
         let (Some(first), Some(last)) = (indexes().min(), indexes().max()) else { return false };
         // The follower keeps the same entries in memory as this node, as a rule.
         let is_worth_it = bytes >= NAMED_BYTES_MIN && self.bodies.is_recent(first);
+        // Bytes are not saved at the cost of another queue's latency.
+        let is_urgent = |other: &Delivery| other.queue != queue && size(other) < AWAITED_BYTES_MIN;
+        let may_wait = || bytes >= AWAITED_BYTES_MIN && !self.queue.has_delivery(is_urgent);
         if !is_worth_it
             || !self.liveness.understands(node, Capability::NamedRecords)
-            || !self.copies.has(node, self.term, last, bytes >= AWAITED_BYTES_MIN).await
+            || !self.copies.has(node, self.term, last, may_wait).await
         {
             return false;
         }

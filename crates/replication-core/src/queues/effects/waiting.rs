@@ -84,6 +84,14 @@ impl EffectQueue {
         (!waiting.effects.is_empty() || waiting.busy).then(|| Arc::clone(&self.drained))
     }
 
+    /// Returns whether such a delivery waits.
+    pub(super) fn has_delivery(&self, is_such: impl Fn(&queue::Delivery) -> bool) -> bool {
+        self.waiting.lock().effects.iter().any(|effect| match effect {
+            Effect::Outcome(outcome) | Effect::Confirming(outcome) => outcome.deliveries.iter().any(&is_such),
+            _ => false,
+        })
+    }
+
     /// Takes the next effect. The one before it is finished.
     pub(in crate::queues) fn pop(&self) -> Option<Effect> {
         let mut waiting = self.waiting.lock();
