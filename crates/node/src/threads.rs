@@ -6,7 +6,10 @@
 
 use std::{
     env, io,
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
     thread,
     time::Duration,
 };
@@ -57,7 +60,12 @@ pub(crate) fn for_http() -> io::Result<Runtime> {
 fn group_runtime() -> io::Result<Runtime> {
     let has_worker = AtomicBool::new(false);
     let name = move || if has_worker.swap(true, Ordering::Relaxed) { "raft-blocking" } else { "raft" }.to_owned();
-    builder().worker_threads(1).thread_name_fn(name).enable_all().build()
+    let runtime = builder().worker_threads(1).thread_name_fn(name).enable_all().build()?;
+    // Until the worker runs, the first thread could take a blocking job instead.
+    let (sender, has_run) = mpsc::sync_channel(1);
+    runtime.spawn(async move { sender.send(()) });
+    has_run.recv().map_err(io::Error::other)?;
+    Ok(runtime)
 }
 
 fn builder() -> Builder {
