@@ -23,6 +23,7 @@ mod health;
 mod limits;
 mod links;
 mod log_level;
+mod long_reads;
 mod may;
 mod messages;
 mod moves;
@@ -109,10 +110,13 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// Wraps the handler of a route in its layers. A request passes them in this order: audit log, access, the memory budget
-/// for its body, `conditions`, `columns`. The first and the last are only for routes under `/api`.
+/// for its body, `conditions`, `columns`, `long_reads`. The first and the last two are only for routes under `/api`.
 pub(crate) fn with_layers(handler: MethodRouter<App>, path: &str, rule: Rule, app: &Arc<App>) -> MethodRouter<App> {
     let is_api = path.starts_with("/api/");
     let mut handler = handler.route_layer(DefaultBodyLimit::max(rule.body_bytes_max));
+    if long_reads::has(path) {
+        handler = handler.route_layer(middleware::from_fn_with_state(Arc::clone(app), long_reads::around));
+    }
     if is_api {
         handler = handler.route_layer(middleware::from_fn(columns::around));
     }

@@ -516,7 +516,7 @@ pub trait Metadata: Send + Sync + 'static {
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>>;
 
     /// Proposes a command and waits until it is committed, this node has applied it, and so have all live nodes. Waits
-    /// for a slow node for a second at most.
+    /// for a slow node for a second at most, and for up to a minute while that node works on its metadata.
     ///
     /// # Errors
     /// As [`Metadata::change`].

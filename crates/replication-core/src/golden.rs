@@ -119,7 +119,7 @@ fn messages() -> Vec<Kind> {
             has_delays: false,
         }),
         Kind::Leader(p::Leader { group: 4, term: 7 }),
-        Kind::Applied(p::Applied { index: 99 }),
+        Kind::Applied(p::Applied { index: 99, is_busy: false }),
         Kind::Alarms(p::Alarms { memory: true, disk: true }),
         Kind::Health(p::Health { clock_ms: 1_700_000_000_000, disk_stalled: true, ..p::Health::default() }),
         Kind::Cancelled(p::Cancelled {

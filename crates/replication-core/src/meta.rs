@@ -5,6 +5,7 @@
 //! group in line with the metadata. It must not know what queues hold.
 
 pub(crate) mod applied_everywhere;
+pub mod busy;
 pub(crate) mod changes;
 pub mod machine;
 pub mod members;

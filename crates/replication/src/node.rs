@@ -147,6 +147,11 @@ impl Replication {
         groups
     }
 
+    /// Waits until this node has finished the change of its metadata that is under way, but no longer than `limit`.
+    pub async fn await_metadata_change(&self, limit: Duration) {
+        self.0.host.meta.busy().await_own(limit).await;
+    }
+
     /// Returns the groups that have lost the majority of their voters, as this node sees it; `None` when there are
     /// none.
     pub fn lost_majority(&self) -> Option<LostMajority> {

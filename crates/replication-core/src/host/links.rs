@@ -53,6 +53,7 @@ impl Host {
             Kind::StreamPage(page) => self.stream_page_came(page),
             Kind::Anew(_) => self.reissue_to(from),
             Kind::Leader(leader) => self.learn_leader(GroupId(leader.group), from, leader.term),
+            Kind::Applied(applied) if applied.is_busy => self.meta.busy().heard_from(from),
             Kind::Applied(applied) => self.meta.spread(from, applied.index),
             _ => tracing::debug!(peer = %from, "ignored a message of an unknown kind"),
         }

@@ -22,7 +22,12 @@ use crate::{
     api::{AppliedChange, MetadataObserver, MetadataUnavailable},
     machine::{Encoded, EntryAt, Frozen, Machine},
     meta::{
-        applied_everywhere::Spread, changes::Changes, members::Members, proposals::Proposals, write_turn::WriteTurn,
+        applied_everywhere::{Spread, Waiting},
+        busy::{Busy, Work},
+        changes::Changes,
+        members::Members,
+        proposals::Proposals,
+        write_turn::WriteTurn,
     },
     metrics,
     peers::{Peers, liveness::Liveness, wire},
@@ -35,8 +40,10 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often it waits that long behind a large command.
 const ANSWER_TIMEOUTS_MAX: u32 = 6;
 /// How long an answer is held back until the other live nodes have applied the change. A node that takes longer is not
-/// waited for.
+/// waited for, unless it says that it is [busy](super::busy).
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often it is held back that long for a busy node.
+const SPREAD_TIMEOUTS_MAX: u32 = 60;
 /// Most proposals of this node that wait for an answer.
 const PENDING_MAX: usize = 65_536;
 /// Other tasks get the thread after so many changes. Metadata with more objects is encoded on another thread.
@@ -59,6 +66,7 @@ pub struct MetaState {
     /// Mirrors the machine's data format, for readers that cannot lock it.
     pub(crate) format: batcher::ClusterFormat,
     spread: Arc<Spread>,
+    busy: Arc<Busy>,
     /// Counts the steps after which an entry was unfinished.
     steps: AtomicUsize,
 }
@@ -94,6 +102,7 @@ impl MetaState {
             changes: Changes::default(),
             format: Arc::default(),
             spread: Arc::default(),
+            busy: Arc::default(),
             steps: AtomicUsize::new(0),
         }
     }
@@ -106,6 +115,16 @@ impl MetaState {
     fn mirror_format(&self) {
         let format = self.read().data_format();
         *self.format.lock() = format;
+    }
+
+    /// The nodes that are at work on their metadata.
+    pub fn busy(&self) -> &Busy {
+        &self.busy
+    }
+
+    fn begin_work(&self) -> Work {
+        let peers = Arc::clone(&self.peers);
+        self.busy.begin(move || peers.broadcast(&wire::busy()))
     }
 
     /// Queues whose settings have changed.
@@ -134,7 +153,7 @@ impl MetaState {
             };
             let spread = this.spread.wait(index, this.live_peers());
             let spread = Box::pin(async move {
-                if tokio::time::timeout(SPREAD_TIMEOUT, spread).await.is_err() {
+                if !this.await_spread(index, spread).await {
                     tracing::warn!(
                         index,
                         "some nodes are slow to apply a change of metadata, the client was answered before they did"
@@ -143,6 +162,20 @@ impl MetaState {
             });
             Ok(AppliedChange { reply, spread })
         }
+    }
+
+    /// Waits for [`SPREAD_TIMEOUT`], and again while a node that lacks the entry is busy. Returns whether all have applied it.
+    async fn await_spread(&self, index: u64, mut spread: Waiting) -> bool {
+        let is_awaited = |node: NodeId| self.spread.of(node) < Some(index) && !self.members.is_joining(node);
+        for _ in 0..SPREAD_TIMEOUTS_MAX {
+            if tokio::time::timeout(SPREAD_TIMEOUT, &mut spread).await.is_ok() {
+                return true;
+            }
+            if !self.busy.others().into_iter().any(is_awaited) {
+                break;
+            }
+        }
+        false
     }
 
     /// Waits for [`ANSWER_TIMEOUT`], and again if this node has meanwhile worked on a large entry.
@@ -256,6 +289,8 @@ pub struct MetaMachine {
     batcher: Arc<Batcher>,
     proposals: Proposals,
     unfinished: Option<Unfinished>,
+    /// There from an entry's second step until it is finished.
+    work: Option<Work>,
     turn: WriteTurn,
     last_command: Option<&'static str>,
     next_index: Option<u64>,
@@ -294,6 +329,7 @@ impl MetaMachine {
             batcher,
             proposals: Proposals::default(),
             unfinished: None,
+            work: None,
             turn: WriteTurn::default(),
             last_command: None,
             next_index: None,
@@ -391,8 +427,10 @@ impl Machine for MetaMachine {
         if entry.begun.is_some() || !entry.chunks.is_empty() {
             self.unfinished = Some(entry);
             self.state.steps.fetch_add(1, Ordering::Relaxed);
+            self.work.get_or_insert_with(|| self.state.begin_work());
             return;
         }
+        self.work = None;
         self.state.peers.broadcast(&wire::applied(entry.at.index));
         if entry.at.leading {
             self.batcher.applied();
@@ -431,11 +469,11 @@ impl Machine for MetaMachine {
             return Box::new(move || Encoded { segments, notes: Bytes::new() });
         }
         self.encoding.count.fetch_add(1, Ordering::Release);
-        let guard = EncodingGuard(Arc::clone(&self.encoding));
+        let (guard, work) = (EncodingGuard(Arc::clone(&self.encoding)), self.state.begin_work());
         let (state, proposals) = (Arc::clone(&self.state), self.proposals.encode());
         Box::new(move || {
             let mut segments = proto::metadata::encode_snapshot(&state.read());
-            drop(guard);
+            drop((guard, work));
             segments.push((PROPOSALS_KEY, proposals));
             Encoded { segments, notes: Bytes::new() }
         })

@@ -28,7 +28,11 @@ pub(crate) fn leader(group: GroupId, term: u64) -> p::Message {
 }
 
 pub(crate) fn applied(index: u64) -> p::Message {
-    message(p::message::Kind::Applied(p::Applied { index }))
+    message(p::message::Kind::Applied(p::Applied { index, is_busy: false }))
+}
+
+pub(crate) fn busy() -> p::Message {
+    message(p::message::Kind::Applied(p::Applied { index: 0, is_busy: true }))
 }
 
 pub(crate) fn vote(vote: &Vote) -> p::Vote {

@@ -121,6 +121,8 @@ impl Replication {
 
     async fn cut(&self, pause_ms_max: u64, scope: Scope<'_>) -> Result<Backup, BackupError> {
         let (inner, id) = (&self.0, rand::random::<u64>() | 1);
+        // The queues would stay paused until the metadata is idle too.
+        inner.host.meta.busy().await_all(ANSWER_TIMEOUT).await;
         let shards = inner.host.shard_count();
         let mut led = BTreeMap::<NodeId, Vec<u32>>::new();
         for group in 0..=shards {

@@ -132,18 +132,18 @@ fn a_snapshot_without_seen_proposals_is_read() {
     assert_eq!(world.description(), "one");
 }
 
-#[test]
-fn a_change_gives_way_to_a_reader_and_is_applied_afterwards() {
+#[tokio::test]
+async fn a_change_gives_way_to_a_reader_and_is_applied_afterwards() {
     let mut world = World::new();
     let mut answer = world.propose("one");
     let state = Arc::clone(&world.state);
     let reader = state.read();
     world.apply();
     world.machine.step();
-    assert!(world.machine.has_steps() && answer.try_recv().is_err());
+    assert!(world.machine.has_steps() && answer.try_recv().is_err() && state.busy.is_own());
     drop(reader);
     world.machine.step();
-    assert!(!world.machine.has_steps());
+    assert!(!world.machine.has_steps() && !state.busy.is_own());
     assert_eq!(answer.try_recv().unwrap().1, Reply::Done(Change::Created));
 }
 
@@ -159,4 +159,21 @@ async fn a_proposal_waits_longer_only_behind_an_unfinished_entry() {
     drop(reader);
     assert!(waiting.await.is_none());
     assert_eq!(start.elapsed(), 2 * ANSWER_TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_waits_for_a_lagging_node_as_long_as_that_says_it_is_busy() {
+    let (state, other) = (World::new().state, NodeId(2));
+    for (busy_ms, has_spread, waited_ms) in [(0, false, 1000), (2600, false, 4000), (2600, true, 2600)] {
+        let start = tokio::time::Instant::now();
+        let lagging = async {
+            let listener = Arc::clone(&state);
+            let work = Arc::<Busy>::default().begin(move || listener.busy.heard_from(other));
+            tokio::time::sleep(Duration::from_millis(busy_ms)).await;
+            drop(work);
+            state.spread.note(other, if has_spread { 5 } else { 4 }, [other].into_iter());
+        };
+        let (outcome, ()) = tokio::join!(state.await_spread(5, state.spread.wait(5, [other].into_iter())), lagging);
+        assert_eq!((outcome, start.elapsed().as_millis()), (has_spread, waited_ms));
+    }
 }
