@@ -208,9 +208,25 @@ impl Queue {
 
     /// Does all that deliveries wait for, before a new message is dropped or rejected.
     pub(super) fn catch_up_now(&mut self, work: &mut Work<'_>) {
-        if self.is_catching_up() {
-            self.continue_batches(&mut super::unlimited_budget(), work);
-            self.expire(&mut super::unlimited_budget(), work);
+        self.catch_up_until(work, |_| false);
+    }
+
+    /// Does as much of that as it takes to be sure of room for these messages and bytes.
+    pub(super) fn catch_up_for(&mut self, messages: u64, bytes: u64, work: &mut Work<'_>) {
+        self.catch_up_until(work, |queue| {
+            // Each message of a batch may come back, or become a dead letter that counts.
+            let batched = queue.count_batched(|_| true);
+            let batched_bytes = if batched > 0 { queue.unacked_bytes } else { 0 };
+            queue.is_sure_to_fit(messages + batched, bytes + batched_bytes)
+        });
+    }
+
+    fn catch_up_until(&mut self, work: &mut Work<'_>, is_enough: impl Fn(&Self) -> bool) {
+        let mut budget = 0;
+        while budget == 0 && self.is_catching_up() && !is_enough(self) {
+            budget = AT_ONCE_MESSAGES * self.weight();
+            self.continue_batches(&mut budget, work);
+            self.expire(&mut budget, work);
             self.drop_departed_keys(work);
             self.note_progress(work);
         }

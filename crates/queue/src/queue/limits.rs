@@ -45,7 +45,7 @@ impl Queue {
 
     /// Adds as many messages as there is room for, and rejects the others, slot by slot.
     pub(super) fn admit(&mut self, piece: &Piece<'_>, work: &mut Work<'_>, rejected: &mut Vec<SlotRange>) {
-        self.catch_up_now(work);
+        self.catch_up_for(piece.count.into(), piece.bytes(), work);
         self.serve(work);
         let mut from = 0;
         while from < piece.count {
@@ -110,6 +110,13 @@ impl Queue {
             bytes += letters_bytes;
         }
         (messages, bytes)
+    }
+
+    /// Returns whether the queue would be within its limits with that many more messages and bytes.
+    pub(super) fn is_sure_to_fit(&self, more_messages: u64, more_bytes: u64) -> bool {
+        let (messages, bytes) = self.length();
+        self.config.max_length.is_none_or(|max| messages + more_messages <= max)
+            && self.config.max_length_bytes.is_none_or(|max| bytes + more_bytes <= max)
     }
 
     /// Returns how many of `wanted` messages the consumers could take. It looks at no more consumers than that.

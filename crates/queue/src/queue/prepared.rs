@@ -48,7 +48,8 @@ impl Queue {
         if !self.is_limited() || self.config.overflow == Overflow::DropHead {
             return true;
         }
-        self.catch_up_now(work);
+        let messages = runs.iter().map(|run| number::count(run.sizes.len())).sum();
+        self.catch_up_for(messages, runs.iter().map(|run| run.reference().bytes).sum(), work);
         self.serve(work);
         let deduplicates = self.config.deduplication.is_some() && work.format.has(Capability::EqualKeysInCommit);
         let mut keys = BTreeSet::new();

@@ -3,7 +3,7 @@
 use capabilities::Capability;
 
 use super::*;
-use crate::{Changes, Deduplication, DeduplicationKey, Grouping, TransactionStep, remains::STEP_MESSAGES};
+use crate::{Changes, Deduplication, DeduplicationKey, Grouping, Overflow, TransactionStep, remains::STEP_MESSAGES};
 
 const LONG: u64 = STEP_MESSAGES + 20_000;
 
@@ -172,6 +172,41 @@ fn a_large_return_drops_nothing_that_a_consumer_can_take_and_escapes_no_purge() 
     group.run(1, Command::CloseSession);
     finish(&mut group);
     assert_eq!((group.stats().unacked, group.stats().dropped), (LONG, 0));
+}
+
+#[test]
+fn a_queue_that_rejects_removes_no_more_expired_messages_than_a_new_one_needs() {
+    let expired = [LONG, 10 * LONG].map(|count| {
+        let mut group = filled(count, own_ttl(0));
+        let config = QueueConfig {
+            max_length: Some(count - 60_000),
+            overflow: Overflow::RejectPublish,
+            ..QueueConfig::default()
+        };
+        group.run(0, Command::ConfigureQueue { queue: QUEUE, config });
+        group.now += 2 * HOUR_MS;
+        group.publish(1, |_| EnqueueOptions::default());
+        let expired = group.stats().expired;
+        finish(&mut group);
+        assert_eq!((group.stats().ready, group.stats().rejected), (1, 0));
+        expired
+    });
+    assert_eq!(expired, [61_000; 2]);
+}
+
+#[test]
+fn a_queue_that_rejects_takes_messages_during_a_large_return_only_if_they_fit_beside_it() {
+    for (max_length, rejected) in [(LONG + 1, 0), (LONG, 1)] {
+        let mut group = filled(LONG, EnqueueOptions::default());
+        group.attach(1, |_| prefetch(u32::MAX));
+        let config =
+            QueueConfig { max_length: Some(max_length), overflow: Overflow::RejectPublish, ..QueueConfig::default() };
+        group.run(0, Command::ConfigureQueue { queue: QUEUE, config });
+        group.run(1, Command::CloseSession);
+        group.publish(1, |_| EnqueueOptions::default());
+        assert_eq!(group.stats().rejected, rejected);
+        assert_eq!(group.machine.queues.get(&QUEUE).unwrap().is_catching_up(), rejected == 0);
+    }
 }
 
 #[test]
