@@ -36,6 +36,8 @@ QUORUM = {"x-queue-type": "quorum"}
 WAITING_MESSAGES, WAITING_SIZE = 8000, 3500
 BUSY_QUEUES = 3000
 HISTORIES_MAX = 1000
+# More than a node remembers of deleted queues, and of changes.
+DELETED_QUEUES, EVENTS = 17_000, 4000
 
 Sample = dict[str, float]
 
@@ -91,12 +93,30 @@ class Soak:
             channel.queue_declare("groups", durable=True, arguments=QUORUM | {"x-message-groups": "ordered"})
             retention = {"x-queue-type": "stream", "x-max-age": "4h", "x-stream-max-segment-size-bytes": 50_000}
             channel.queue_declare("stream", durable=True, arguments=retention)
+        self.fill_bounded()
         # A large state is seldom written, and the last checkpoint may lack some of these queues.
         before = self.checkpoint_bytes()
         for number in range(500):
             self.cluster.api("PUT", "global-parameters/filler", {"value": f"{number:4000}"})
         self.cluster.api("DELETE", "global-parameters/filler")
         until(lambda: self.checkpoint_bytes() != before, "a checkpoint of the metadata")
+
+    def fill_bounded(self) -> None:
+        """Fills the bounded records that the churn would take weeks to fill, and gives counters their second byte."""
+        queues = [
+            {"name": f"q{number}", "durable": True, "auto_delete": False, "arguments": {}} for number in range(500)
+        ]
+        for number in range(DELETED_QUEUES // len(queues)):
+            self.cluster.api("PUT", f"vhosts/v{number}")
+            self.cluster.api("POST", f"definitions/v{number}", {"queues": queues})
+            self.cluster.api("DELETE", f"vhosts/v{number}")
+        for number in range(EVENTS):
+            self.cluster.api("PUT", f"global-parameters/p{number}", {"value": 0})
+            self.cluster.api("DELETE", f"global-parameters/p{number}")
+        with self.connect() as connection:
+            channel = confirming(connection)
+            for _ in range(128):
+                channel.basic_publish("amq.fanout", "", b"x")
 
     def churn(self) -> None:
         """Makes one of each thing under a new name, uses it, and deletes it or leaves it to expire."""
