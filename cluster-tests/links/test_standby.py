@@ -182,7 +182,11 @@ def test_a_lost_site_costs_only_what_came_after_the_last_round(new_cluster, tmp_
             assert kept == list(range(len(kept)))
             assert safe <= len(kept) < len(confirmed_at)
             there.send("events", [10**6])
-            assert offsets(there, "events", len(kept) + 1) == [*kept, PROMOTED]
+            *events, last = offsets(there, "events", len(kept))
+            assert (events, last) == (list(range(len(events))), PROMOTED)
+            # The one unconfirmed message may have reached only one of its two groups.
+            assert len(events) >= safe
+            assert abs(len(events) - len(kept)) <= 1
             assert new.request("GET", "quorate/backup/follower")[0] == 404
 
             old.start()
