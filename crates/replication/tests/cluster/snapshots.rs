@@ -159,20 +159,16 @@ fn a_leader_that_is_killed_while_it_sends_a_snapshot_is_replaced_by_one_that_sen
 }
 
 #[test]
-fn a_node_short_of_disk_takes_no_snapshot_and_catches_up_when_there_is_room_again() {
+fn a_disk_alarm_keeps_no_voter_from_catching_up_by_a_snapshot() {
     let mut behind = Behind::new();
     behind.leave_behind();
     let away = behind.away;
     behind.cluster.gate(away).set_full(true);
-    behind.cluster.revive(away, TIMERS);
     let before = behind.cluster.gate(away).installed();
+    behind.cluster.revive(away, TIMERS);
     behind.cluster.node(away).replication.set_local_alarm(AlarmKind::Disk, true);
     behind.cluster.gate(away).set_full(false);
     behind.publish(60);
-    assert_eq!(behind.cluster.gate(away).installed(), before);
-    assert!(behind.cluster.node(away).stats(GROUP, QUEUE).enqueued < behind.published);
-    behind.cluster.node(away).replication.set_local_alarm(AlarmKind::Disk, false);
-    behind.publish(10);
     behind.caught_up();
     behind.installed_since(before);
 }
