@@ -26,8 +26,9 @@ const SETTINGS: &str = "memory_mb = 32\ncheckpoint_entries = 1000\nlag_entries_m
 /// By how many entries a node must be behind so that the log does not have the next one any more: those that are kept,
 /// and those that are written until a purge is worth it. Unit: entries.
 const BEHIND: u64 = 6000;
-/// How long it may take until the log that a node needs is gone.
-const PURGED_MAX: Duration = Duration::from_secs(60);
+/// A busy machine makes fewer and larger entries, so the wait for [`BEHIND`] only needs progress: this many in [`STEP_MAX`].
+const STEP: u64 = 500;
+const STEP_MAX: Duration = Duration::from_secs(60);
 /// How long a node that is reachable again may take to get a snapshot.
 const LEVEL_MAX: Duration = Duration::from_secs(60);
 
@@ -57,8 +58,10 @@ fn snapshots(stage: &mut Stage) -> Result<()> {
             let others = stage.world.others(&[late]);
             stage.world.partition(&[late], &others)?;
             let needed = applied(stage, late)?;
-            let is_gone = |stage: &Stage| applied(stage, leader).is_ok_and(|applied| applied > needed + BEHIND);
-            ensure!(stage.wait(PURGED_MAX, is_gone), "too little is published");
+            for step in 1..=BEHIND / STEP {
+                let is_done = |stage: &Stage| applied(stage, leader).is_ok_and(|index| index > needed + step * STEP);
+                ensure!(stage.wait(STEP_MAX, is_done), "too little is published");
+            }
             let before = stage.world.api(late).metric(INSTALLED)?;
             stage.world.heal()?;
             match disturbance % 3 {
