@@ -71,13 +71,13 @@ pub struct BenchArgs {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["against", "tls", "asked", "senders", "replay"])]
     against_binary: Option<PathBuf>,
     /// Measure the build that users get, which takes long to compile, instead of that of the local cluster
-    #[arg(long)]
+    #[arg(long, alias = "pgo", overrides_with = "dist")]
     dist: bool,
-    /// Measure the build that users get, with profile-guided optimisation; implies --dist
-    #[arg(long)]
-    pgo: bool,
+    /// Measure that build without profile-guided optimisation; implies --dist
+    #[arg(long, conflicts_with = "write")]
+    no_pgo: bool,
     /// Measure this binary, and build nothing
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["dist", "pgo", "write"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dist", "no_pgo", "write"])]
     binary: Option<PathBuf>,
     /// Measure MQTT: the rate at `QoS` 1 in rounds, and once each `idle` connections and `devices` that lose their node,
     /// with one user and with their own `passwords`, which take minutes to hash
@@ -184,7 +184,7 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
     let binary = match &args.binary {
         Some(binary) => std::path::absolute(binary)?,
-        None if args.dist || args.pgo || args.write => image::static_binary(&root, env::consts::ARCH, args.pgo)?,
+        None if args.dist || args.no_pgo || args.write => image::static_binary(&root, env::consts::ARCH, !args.no_pgo)?,
         None => cargo::build_broker(&root)?,
     };
     if args.mqtt {

@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::{
     cargo, install, paths,
-    pgo::{self, Rustflag},
+    pgo::{self, PgoArgs, Rustflag},
     python, rocksdb, shell, tools,
 };
 
@@ -47,9 +47,8 @@ pub struct ImageArgs {
     /// Runs both images under podman, with Testcontainers and Compose. Needs Debian and root
     #[arg(long = "try", conflicts_with_all = ["name", "arch", "compat", "to"])]
     is_trial: bool,
-    /// Optimise with a profile: build twice, and train the first build on a local cluster. Needs llvm-profdata
-    #[arg(long)]
-    pgo: bool,
+    #[command(flatten)]
+    pgo: PgoArgs,
     /// Where to write the image; by default target/image
     #[arg(long, value_name = "FOLDER")]
     to: Option<PathBuf>,
@@ -64,7 +63,7 @@ pub fn run(args: &ImageArgs) -> Result<()> {
     let folder = args.to.clone().unwrap_or_else(|| root.join("target/image"));
     ensure!(!args.compat || args.arch == env::consts::ARCH, "--compat needs a machine with the image's processor");
     let busybox = args.compat.then(|| install::unpack(BUSYBOX, &[])).transpose()?;
-    let binary = static_binary(&root, &args.arch, args.pgo)?;
+    let binary = static_binary(&root, &args.arch, args.pgo.is_wanted())?;
     if args.is_trial {
         return try_out(&root, &binary);
     }

@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::{cargo, image, paths, shell, tools};
+use crate::{cargo, image, paths, pgo::PgoArgs, shell, tools};
 
 /// What to make.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -16,9 +16,8 @@ pub struct PackageArgs {
     /// Tries the .deb on a Debian in a folder of its own: install, run, upgrade, remove. Needs root
     #[arg(long = "try")]
     is_trial: bool,
-    /// Optimise with a profile: build twice, and train the first build on a local cluster. Needs llvm-profdata
-    #[arg(long)]
-    pgo: bool,
+    #[command(flatten)]
+    pgo: PgoArgs,
     /// Where to write the packages; by default target/package
     #[arg(long, value_name = "FOLDER")]
     to: Option<PathBuf>,
@@ -32,7 +31,7 @@ pub fn run(args: &PackageArgs) -> Result<()> {
     let root = paths::root()?;
     let folder = args.to.clone().unwrap_or_else(|| root.join("target/package"));
     let cargo_deb = tools::DEB.program(&root)?;
-    let binary = image::static_binary(&root, env::consts::ARCH, args.pgo)?;
+    let binary = image::static_binary(&root, env::consts::ARCH, args.pgo.is_wanted())?;
     let what = if args.is_trial { "try" } else { "package" };
     let mut command = image::packaging(&root, what, &binary, &folder)?;
     command.args(["--arch", env::consts::ARCH, "--cargo-deb"]).arg(cargo_deb);

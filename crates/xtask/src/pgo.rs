@@ -18,6 +18,24 @@ use anyhow::{Context, Result, ensure};
 pub(crate) use self::rustflag::Rustflag;
 use crate::{bench, shell};
 
+/// The flags of the tasks that build the broker that users get.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(crate) struct PgoArgs {
+    /// Build once, without profile-guided optimisation: in half the time, but the broker is slower
+    #[arg(long)]
+    no_pgo: bool,
+    /// The default; scripts for 0.4.0 pass it
+    #[arg(long, hide = true, conflicts_with = "no_pgo")]
+    pgo: bool,
+}
+
+impl PgoArgs {
+    /// Returns whether the build is optimised with a profile.
+    pub(crate) fn is_wanted(self) -> bool {
+        self.pgo || !self.no_pgo
+    }
+}
+
 /// Builds the broker for a CPU architecture with a profile of its own training, and returns its path. `build` compiles it with one
 /// more flag for all crates. If no profile can be made on this machine, the reason is printed, and the broker is built without one.
 pub(crate) fn build(root: &Path, arch: &str, build: impl Fn(Option<&Rustflag>) -> Result<PathBuf>) -> Result<PathBuf> {
@@ -29,23 +47,34 @@ pub(crate) fn build(root: &Path, arch: &str, build: impl Fn(Option<&Rustflag>) -
         }
     };
     let folder = root.join("target/pgo");
-    let (raw, merged) = (folder.join("raw"), folder.join("merged.profdata"));
+    let (raw, merged, trained) = (folder.join("raw"), folder.join("merged.profdata"), folder.join("trained"));
     println!("building the broker with counters");
     // Each process replaces `%p` by its id, and so has a folder of its own.
-    let counting = build(Some(&Rustflag::with_path("profile-generate", &raw.join("%p"))?))?;
+    let built = build(Some(&Rustflag::with_path("profile-generate", &raw.join("%p"))?))?;
+    // It has the path of the broker that is shipped, and must not stay there if a step fails.
+    let counting = folder.join("counting");
+    fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    fs::rename(built, &counting).context("cannot move the broker with counters")?;
+    // With the same profile, cargo has nothing to compile, and packages, images and benchmarks get the same bytes.
+    if !merged.exists() || fs::read(&trained).ok() != Some(fs::read(&counting)?) {
+        train(root, &counting, &raw)?;
+        // The load generator's counts are merged too: it is the same binary, and code without counts is optimised for size.
+        shell::quiet(Command::new(profdata).args(["merge", "--output"]).arg(&merged).arg(&raw))?;
+        fs::rename(&counting, &trained).context("cannot keep the broker with counters")?;
+    }
+    println!("building the broker with {}", merged.display());
+    build(Some(&Rustflag::with_path("profile-use", &merged)?))
+}
+
+/// Runs the training, which leaves its counts in `raw`.
+fn train(root: &Path, counting: &Path, raw: &Path) -> Result<()> {
     // A process adds its counts to a file that an earlier one with the same id has left.
-    match fs::remove_dir_all(&raw) {
+    match fs::remove_dir_all(raw) {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         removed => removed.with_context(|| format!("cannot remove {}", raw.display()))?,
     }
-    let nodes = bench::train(root, &counting);
-    // It has the path of the broker that is shipped, and must not stay there if a step fails.
-    fs::remove_file(&counting).context("cannot remove the broker with counters")?;
-    check_profiles(&raw, &nodes.context("the training for --pgo has failed")?)?;
-    // The load generator's counts are merged too: it is the same binary, and code without counts is optimised for size.
-    shell::quiet(Command::new(profdata).args(["merge", "--output"]).arg(&merged).arg(&raw))?;
-    println!("building the broker with {}", merged.display());
-    build(Some(&Rustflag::with_path("profile-use", &merged)?))
+    let nodes = bench::train(root, counting).context("the training for the profile has failed")?;
+    check_profiles(raw, &nodes)
 }
 
 /// Returns the program that merges the counts, or the reason why this machine cannot make a profile.

@@ -14,7 +14,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use self::busybox::BusyBox;
-use crate::{git, image, paths, python, shell, shipped, tools};
+use crate::{git, image, paths, pgo::PgoArgs, python, shell, shipped, tools};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Makes the wheel and the source archive of the Python package.
@@ -27,9 +27,8 @@ pub struct ReleaseArgs {
     /// Fails unless this is the tag of the workspace's version: v1.2.3
     #[arg(long)]
     tag: Option<String>,
-    /// Optimise with a profile: build twice, and train the first build on a local cluster. Needs llvm-profdata
-    #[arg(long)]
-    pgo: bool,
+    #[command(flatten)]
+    pgo: PgoArgs,
 }
 
 /// Writes the files of a release to `target/publish`.
@@ -44,7 +43,7 @@ pub fn run(args: &ReleaseArgs) -> Result<()> {
     let changed = git::changed_paths(&root, "HEAD")?;
     ensure!(changed.is_empty(), "a release is made from a commit; these files differ from it: {}", changed.join(", "));
     let folder = root.join("target/publish");
-    write(&root, &folder, args.pgo)?;
+    write(&root, &folder, args.pgo.is_wanted())?;
     println!("\n{} has:\n{}", folder.display(), file_names(&folder)?.join("\n"));
     Ok(())
 }
@@ -55,7 +54,7 @@ pub fn run(args: &ReleaseArgs) -> Result<()> {
 /// When a file cannot be made or is missing.
 pub fn check(root: &Path) -> Result<()> {
     let folder = root.join("target/publish-test");
-    write(root, &folder, false)?;
+    write(root, &folder, true)?;
     let verified = shell::capture(Command::new("sha256sum").args(["--check", CHECKSUMS]).current_dir(&folder))?;
     for start in [
         format!("quorate-{VERSION}-{ARCH}.tar.zst:"),

@@ -51,20 +51,21 @@ impl Tool {
 
 /// A program from conda-forge in a fixed version.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CondaTool {
-    name: &'static str,
-    package: &'static str,
-    version: &'static str,
+pub(crate) struct CondaTool<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) package: &'a str,
+    pub(crate) version: &'a str,
 }
 
 /// Checks the workflows of GitHub Actions.
-pub(crate) const ACTIONLINT: CondaTool = CondaTool { name: "actionlint", package: "actionlint", version: "1.7.12" };
+pub(crate) const ACTIONLINT: CondaTool<'_> = CondaTool { name: "actionlint", package: "actionlint", version: "1.7.12" };
 /// Runs Compose files.
-pub(crate) const COMPOSE: CondaTool = CondaTool { name: "docker-compose", package: "docker-compose", version: "5.5.1" };
+pub(crate) const COMPOSE: CondaTool<'_> =
+    CondaTool { name: "docker-compose", package: "docker-compose", version: "5.5.1" };
 /// Packs the chart.
-pub(crate) const HELM: CondaTool = CondaTool { name: "helm", package: "kubernetes-helm", version: "4.2.0" };
+pub(crate) const HELM: CondaTool<'_> = CondaTool { name: "helm", package: "kubernetes-helm", version: "4.2.0" };
 
-impl CondaTool {
+impl CondaTool<'_> {
     /// Installs the program if it is missing, and returns its path. Without micromamba, one on `PATH` is used.
     pub(crate) fn program(self) -> Result<PathBuf> {
         let CondaTool { name, package, version } = self;

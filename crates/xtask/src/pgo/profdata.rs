@@ -6,13 +6,14 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
-use crate::shell;
+use crate::{shell, tools::CondaTool};
 
 const PROGRAM: &str = "llvm-profdata";
 
 /// Returns the program of rustup's component `llvm-tools`, or else the first on `PATH` that has the version of rustc's LLVM.
+/// Without either, it installs conda-forge's.
 ///
 /// # Errors
 /// When there is none. The error tells how to get it.
@@ -25,12 +26,14 @@ pub(super) fn find(root: &Path) -> Result<PathBuf> {
     let component = Path::new(rustc(&["--print", "target-libdir"])?.trim()).with_file_name("bin");
     let path = env::var_os("PATH").unwrap_or_default();
     let mut candidates = candidates([component].into_iter().chain(env::split_paths(&path)), major);
-    candidates.find(|program| major_of(program) == Some(major)).with_context(|| {
-        format!(
-            "there is no {PROGRAM} of LLVM {major}; run `rustup component add llvm-tools`, or put conda-forge's \
-             llvm-tools={major} on PATH"
-        )
-    })
+    if let Some(program) = candidates.find(|program| major_of(program) == Some(major)) {
+        return Ok(program);
+    }
+    let advice = || format!("there is no {PROGRAM} of LLVM {major}; run `rustup component add llvm-tools`");
+    let tool = CondaTool { name: PROGRAM, package: "llvm-tools", version: &major.to_string() };
+    let program = tool.program().with_context(advice)?;
+    ensure!(major_of(&program) == Some(major), advice());
+    Ok(program)
 }
 
 /// Returns the files that the program may be. Debian adds the version to the name.
