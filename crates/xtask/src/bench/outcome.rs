@@ -101,7 +101,7 @@ impl Outcome {
             memory_mib: used.peak_mib,
             store_factor: factor(&used.store, published),
             network_factor: factor(used.between_nodes.as_slice(), published),
-            ceiling: used.busiest.map(|busiest| stage.total.sent / busiest.seconds),
+            ceiling: used.busiest.filter(|_| stage.total.sent > 0.0).map(|busiest| stage.total.sent / busiest.seconds),
             raft_share: used.busiest.and_then(|busiest| busiest.raft_share),
             ..Outcome::timed(confirmed.min(stage.consumed_per_second), stage.confirm_latency.as_ref())
         })
