@@ -36,8 +36,8 @@ QUORUM = {"x-queue-type": "quorum"}
 WAITING_MESSAGES, WAITING_SIZE = 8000, 3500
 BUSY_QUEUES = 3000
 HISTORIES_MAX = 1000
-# More than a node remembers of deleted queues, and of changes.
-DELETED_QUEUES, EVENTS = 17_000, 4000
+# More than a node remembers of deleted queues and of changes, and a group of commits.
+DELETED_QUEUES, EVENTS, COMMITS = 17_000, 4000, 4100
 
 Sample = dict[str, float]
 
@@ -117,6 +117,21 @@ class Soak:
             channel = confirming(connection)
             for _ in range(128):
                 channel.basic_publish("amq.fanout", "", b"x")
+        for name in self.cluster.ports:
+            self.fill_commits(name)
+
+    def fill_commits(self, node: str) -> None:
+        """Commits as a tenant does, to an exclusive queue and to one in the group that this node leads."""
+        with pika.BlockingConnection(pika.ConnectionParameters(HOST, self.cluster.ports[node]["amqp"])) as connection:
+            channel = connection.channel()
+            exclusive = channel.queue_declare("", exclusive=True).method.queue
+            channel.queue_declare("commits", durable=True)
+            channel.tx_select()
+            for _ in range(COMMITS):
+                for queue in exclusive, "commits":
+                    channel.basic_publish("", queue, b"x")
+                channel.tx_commit()
+            channel.queue_delete("commits")
 
     def churn(self) -> None:
         """Makes one of each thing under a new name, uses it, and deletes it or leaves it to expire."""
@@ -299,10 +314,15 @@ def means(samples: list[Sample]) -> Sample:
     return {name: round(statistics.fmean(one[name] for one in samples if name in one), 3) for name in names}
 
 
+def levels(samples: list[Sample]) -> Sample:
+    """A third has only a few checkpoints, and their size depends on the moment. A leak raises the smallest."""
+    return means(samples) | {"checkpoint_bytes": min(sample["checkpoint_bytes"] for sample in samples)}
+
+
 def judge(samples: list[Sample], share_rewritten: float, share_with_history: float) -> list[tuple[bool, str]]:
     """Compares the first third of the samples with the last. Two costs that have no slope have a bound."""
     third = len(samples) // 3
-    first, last = means(samples[:third]), means(samples[-third:])
+    first, last = levels(samples[:third]), levels(samples[-third:])
     verdicts = [
         (0 < last[name] <= before * GROWTH_MAX, f"{name} does not grow: {before:,.2f}, then {last[name]:,.2f}")
         for name, before in first.items()
@@ -331,6 +351,7 @@ def main() -> int:
         print(f"{share_rewritten:.0%} of the waiting messages are written in an hour", flush=True)
         while time.monotonic() < end or soak.rounds < UNJUDGED_ROUNDS + 3 * ROUNDS_PER_RESTART:
             samples.append(soak.run_round())
+            (arguments.folder / "samples.json").write_text(json.dumps(samples))
             if soak.rounds % 24 == 0:
                 print(f"day {soak.rounds // 24}: {json.dumps(means(samples[-24:]))}", flush=True)
         # A history has only the last hour, so the clock now runs as it is.
