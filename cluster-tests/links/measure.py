@@ -1,6 +1,8 @@
-"""Measures links and backups for docs/dev/MEASUREMENTS.md. `backup` needs 35 GB in the temporary directory.
+"""Measures what `cargo xtask bench` does not, for docs/reference/performance.md.
 
-QUORATE_BINARY=PATH python measure.py links|backup
+QUORATE_BINARY=PATH python measure.py links|backup|deduplication|memory|restarts
+
+`backup` needs 35 GB in the temporary directory.
 """
 
 import contextlib
@@ -19,14 +21,13 @@ from brokers import BINARY, HOST, Cluster, quorate, until
 
 LINK_MESSAGES = 500_000
 BACKUP_MESSAGES = 5_000_000
+CONNECTIONS = 5000
 
 
 @contextlib.contextmanager
 def new_cluster() -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(Path(folder), 3)
-        for settings in cluster.folder.glob("*.toml"):
-            settings.write_text(settings.read_text().replace("storage.memory_mb = 64", ""))
+        cluster = Cluster(Path(folder), 3, is_small=False)
         try:
             cluster.start()
             yield cluster
@@ -115,5 +116,47 @@ def backup() -> None:
         print(f"restore: {timed(lambda: cluster.restore(file).check_returncode()):.1f} s")
 
 
+def deduplication() -> None:
+    for _ in range(3):
+        rates = []
+        for options in "", "--deduplicate 1000000":
+            with new_cluster() as cluster:
+                rates.append(perf(cluster, f"--seconds 10 --warmup 2 {options}")["consumed_per_second"])
+        print(f"without {rates[0]:.0f}/s, with {rates[1]:.0f}/s, ratio {rates[1] / rates[0]:.2f}", flush=True)
+
+
+def resident_kib(cluster: Cluster) -> int:
+    status = Path(f"/proc/{cluster.processes['n1'].pid}/status").read_text()
+    return int(status.split("VmRSS:")[1].split()[0])
+
+
+def memory() -> None:
+    with new_cluster() as cluster:
+        print(f"an empty node: {resident_kib(cluster) / 1024:.0f} MiB")
+        perf(cluster, "--fill --messages 300k --queues 6 --publishers 6")
+        print(f"a node under load: {resident_kib(cluster) / 1024:.0f} MiB")
+    for options in "", "--channel":
+        with new_cluster() as cluster:
+            before = resident_kib(cluster)
+            command = f"{BINARY} perf connect --uri {uri(cluster)} --count {CONNECTIONS} --hold 6 {options}"
+            with subprocess.Popen(command.split(), stdout=subprocess.DEVNULL):
+                until(lambda: cluster.api("GET", "overview")["object_totals"]["connections"] == CONNECTIONS)
+                time.sleep(3)
+                print(f"an idle connection {options}: {(resident_kib(cluster) - before) / CONNECTIONS:.0f} KiB")
+
+
+def restarts() -> None:
+    for load in (
+        "declare --count 1",
+        "run --fill --size 16 --messages 10M --queues 4 --publishers 4",
+        "run --fill --size 1k --messages 2M --queues 4 --publishers 4",
+        "declare --count 100k --queue-type quorum",
+    ):
+        with new_cluster() as cluster:
+            quorate("perf", *load.split(), "--keep", "--uri", uri(cluster)).check_returncode()
+            cluster.kill("n1")
+            print(f"{load}: ready after {timed(cluster.start):.1f} s with {resident_kib(cluster) / 1024:.0f} MiB")
+
+
 if __name__ == "__main__":
-    {"links": links, "backup": backup}[sys.argv[1]]()
+    {one.__name__: one for one in (links, backup, deduplication, memory, restarts)}[sys.argv[1]]()
