@@ -314,15 +314,10 @@ def means(samples: list[Sample]) -> Sample:
     return {name: round(statistics.fmean(one[name] for one in samples if name in one), 3) for name in names}
 
 
-def levels(samples: list[Sample]) -> Sample:
-    """A third has only a few checkpoints, and their size depends on the moment. A leak raises the smallest."""
-    return means(samples) | {"checkpoint_bytes": min(sample["checkpoint_bytes"] for sample in samples)}
-
-
 def judge(samples: list[Sample], share_rewritten: float, share_with_history: float) -> list[tuple[bool, str]]:
     """Compares the first third of the samples with the last. Two costs that have no slope have a bound."""
     third = len(samples) // 3
-    first, last = levels(samples[:third]), levels(samples[-third:])
+    first, last = means(samples[:third]), means(samples[-third:])
     verdicts = [
         (0 < last[name] <= before * GROWTH_MAX, f"{name} does not grow: {before:,.2f}, then {last[name]:,.2f}")
         for name, before in first.items()
