@@ -73,6 +73,7 @@ table! {
             "A purge, a new limit or a mass expiry of millions of messages holds up the other queues of its thread";
         EqualKeysInCommit: "counting equal deduplication keys of one commit once", "Each counts against `x-max-length`";
         ForgetKeys: "forgetting the deduplication keys of a queue", "Refused";
+        LiveArrivalTimes: "keeping no arrival times of messages that have left";
         NamedGroupFormat: "naming a group's format in its snapshots";
     }
     Requirement::Format(DataFormat::V4) => {

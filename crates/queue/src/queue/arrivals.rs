@@ -10,7 +10,7 @@ use crate::{held::Taken, lanes::Lanes};
 const INTERVAL_MS: u64 = 1000;
 /// Marks are merged if they span less than this part of their age. A day of traffic then has some 400.
 const AGE_PARTS: u64 = 32;
-/// The number of new marks after which the old ones are looked at.
+/// The number of new marks after which the old ones are merged.
 const THINNED_EVERY: usize = 8;
 
 #[derive(Clone, Debug, Default)]
@@ -54,31 +54,46 @@ impl Queue {
         }
         let last = self.arrivals.marks.as_ref().and_then(|marks| marks.last());
         if last.map_or(self.arrivals.first, |(_, time)| *time).plus_ms(INTERVAL_MS) <= work.now {
-            self.add_mark(work.now);
+            self.add_mark(work);
         }
     }
 
-    fn add_mark(&mut self, now: Timestamp) {
+    fn add_mark(&mut self, work: &Work<'_>) {
         let marks = self.arrivals.marks.get_or_insert_default();
         marks.pop_if(|(position, _)| *position == self.next_position);
-        marks.push((self.next_position, now));
-        if !marks.len().is_multiple_of(THINNED_EVERY) {
+        marks.push((self.next_position, work.now));
+        let is_thinned = marks.len().is_multiple_of(THINNED_EVERY);
+        if is_thinned {
+            **marks = thinned(marks, work.now);
+        }
+        if is_thinned || work.format.has(Capability::LiveArrivalTimes) {
+            self.drop_passed_marks();
+        }
+    }
+
+    /// Drops the marks whose messages have all left.
+    fn drop_passed_marks(&mut self) {
+        // The search for the oldest message must stay cheap.
+        if self.delayed.is_some() || self.behind.is_some() || self.unacked > crate::number::count(crate::PEEKED_MAX) {
             return;
         }
-        let mut kept = vec![marks[0]];
-        for (mark, (_, end)) in marks[1..].iter().zip(&marks[2..]) {
-            let (_, start) = kept[kept.len() - 1];
-            if end.0.saturating_sub(start.0) > now.0.saturating_sub(end.0) / AGE_PARTS {
-                kept.push(*mark);
-            }
+        let unacked = self.unacked_messages();
+        let oldest = unacked.chain(self.oldest()).map(|message| message.position).min().unwrap_or(u64::MAX);
+        if let Some(marks) = &mut self.arrivals.marks {
+            marks.drain(..marks.partition_point(|(position, _)| *position <= oldest).saturating_sub(1));
         }
-        kept.push((self.next_position, now));
-        // The search for the oldest message must stay cheap.
-        if self.delayed.is_none() && self.unacked <= crate::number::count(crate::PEEKED_MAX) {
-            let unacked = self.unacked_messages();
-            let oldest = unacked.chain(self.oldest()).map(|message| message.position).min().unwrap_or(u64::MAX);
-            kept.drain(..kept.partition_point(|(position, _)| *position <= oldest).saturating_sub(1));
-        }
-        self.arrivals.marks = Some(Box::new(kept));
     }
+}
+
+/// Merges the marks that are close for their age. The first and the last of at least two stay.
+fn thinned(marks: &[(u64, Timestamp)], now: Timestamp) -> Vec<(u64, Timestamp)> {
+    let mut kept = vec![marks[0]];
+    for (mark, (_, end)) in marks[1..].iter().zip(&marks[2..]) {
+        let (_, start) = kept[kept.len() - 1];
+        if end.0.saturating_sub(start.0) > now.0.saturating_sub(end.0) / AGE_PARTS {
+            kept.push(*mark);
+        }
+    }
+    kept.extend(marks.last());
+    kept
 }

@@ -193,6 +193,20 @@ fn the_age_of_the_oldest_message_is_at_most_a_second_or_a_32nd_too_high() {
 }
 
 #[test]
+fn a_queue_that_never_runs_empty_keeps_no_times_of_messages_that_have_left() {
+    let mut group = Rig::new(QueueConfig { max_length: Some(1), ..QueueConfig::default() }).group;
+    group.run(Command::AdoptFormat(capabilities::DataFormat::V5));
+    let mut sizes = Vec::new();
+    for _ in 0..20 {
+        group.now += 20_000;
+        group.publish(1);
+        assert_eq!(group.machine.head_arrival(QUEUE).unwrap().0, group.now);
+        sizes.push(group.machine.snapshot().iter().map(|(_, segment)| segment.len()).sum::<usize>());
+    }
+    assert_eq!(sizes[2..], [sizes[2]; 18]);
+}
+
+#[test]
 fn a_message_deep_in_a_run_is_taken_in_steps() {
     let mut group = Group::new();
     let index = group.publish(9000);
