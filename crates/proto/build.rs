@@ -11,6 +11,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let descriptors = protox::compile(files, [root])?;
     tonic_prost_build::configure()
         .bytes(".")
+        .codec_path("crate::codec::SizedCodec")
         .boxed(".quorate.shard.v1.Command.command.transaction")
         .compile_fds(descriptors)?;
     Ok(())

@@ -8,6 +8,7 @@
 //! commands that have a meaning.
 
 pub mod chunk;
+mod codec;
 mod error;
 pub mod metadata;
 pub mod requests;
