@@ -2,6 +2,9 @@
 //!
 //! A flush writes what is still needed, so the larger the memtables, the fewer bodies are written twice. While
 //! consumers keep up, little is needed, and small memtables do as well. So the size follows what the last flush wrote.
+//!
+//! The memtables that are being flushed and those that fill meanwhile share the memory. A long flush gets no more than
+//! half of it, so that writers can go on. Before a short one, the memtables may take more.
 
 use std::hash::{BuildHasher, RandomState};
 
@@ -14,13 +17,21 @@ use crate::options::MIB;
 const BYTES_MIN: usize = 20 * MIB;
 /// The memtables hold this many times what a flush writes.
 const GROWTH: usize = 10;
+/// A flush is short if it writes at most this part of the memory.
+const SHORT_FLUSH_PARTS: usize = 8;
 /// Each store adds a random part of up to this to its sizes. Replicas write the same bytes, and with equal sizes they
 /// would flush at the same moment, so that no majority is without a flush. Unit: percent.
 const JITTER_MAX: usize = 30;
 /// The size is checked each time that this much was written. Unit: bytes.
 const CHECK_BYTES: usize = MIB;
 
-/// Sets the limit of RocksDB's write buffer manager, which starts a flush at seven eighths of it.
+/// Returns the most that the memtables hold before a flush, given all memory for them. Unit: bytes.
+pub(super) fn largest(memory: usize) -> usize {
+    memory / 8 * 5
+}
+
+/// Sets the limit of RocksDB's write buffer manager, which starts a flush at seven eighths of it. While all memtables
+/// together exceed the limit, it does so at half of it.
 pub(crate) struct FlushSize {
     manager: WriteBufferManager,
     policy: Policy,
@@ -30,7 +41,7 @@ pub(crate) struct FlushSize {
 /// The decision, without RocksDB. Sizes are in bytes.
 #[derive(Debug)]
 struct Policy {
-    /// All memory for memtables. With this limit, they are flushed when one of them is full.
+    /// All memory for memtables.
     memory: usize,
     jitter_percent: usize,
     /// The output of all finished flushes.
@@ -65,17 +76,21 @@ impl FlushSize {
 impl Policy {
     /// Returns the limit, given what all flushes have written so far.
     fn limit(&mut self, is_flushing: bool, flushed: u64) -> usize {
+        let highest = largest(self.memory) / 7 * 8;
         // RocksDB stops writers at a number of memtables, so they must be large while the disk is behind.
         if is_flushing {
-            return self.memory;
+            return highest;
         }
         if flushed > self.flushed {
             let last_flush = usize::try_from(flushed - self.flushed).unwrap_or(usize::MAX);
             self.usual_flush = last_flush.max(self.usual_flush / 2);
             self.flushed = flushed;
         }
-        let size = self.usual_flush.saturating_mul(GROWTH).max(BYTES_MIN);
-        size.saturating_add(size / 100 * self.jitter_percent).min(self.memory)
+        if self.usual_flush > self.memory / SHORT_FLUSH_PARTS {
+            return self.memory / 2;
+        }
+        let size = (self.usual_flush * GROWTH).max(BYTES_MIN);
+        (size + size / 100 * self.jitter_percent).min(highest)
     }
 }
 
@@ -92,12 +107,12 @@ mod tests {
     #[test]
     fn the_size_follows_the_last_flushes_between_its_bounds() {
         let checks = [0, 1, 9, 9, 49, 50, 51, 52, 53, 54].map(|flushed| (false, flushed));
-        assert_eq!(limits(0, checks), [20, 20, 80, 80, 256, 200, 100, 50, 25, 20]);
-        assert_eq!(limits(25, checks), [25, 25, 100, 100, 256, 250, 125, 63, 32, 25]);
+        assert_eq!(limits(0, checks), [20, 20, 80, 80, 128, 183, 100, 50, 25, 20]);
+        assert_eq!(limits(25, checks), [25, 25, 100, 100, 128, 183, 125, 63, 32, 25]);
     }
 
     #[test]
-    fn a_running_flush_leaves_all_memory_to_writers_and_counts_as_a_whole() {
-        assert_eq!(limits(0, [(true, 0), (true, 3), (false, 8)]), [256, 256, 80]);
+    fn a_running_flush_leaves_the_highest_limit_to_writers_and_counts_as_a_whole() {
+        assert_eq!(limits(0, [(true, 0), (true, 3), (false, 8)]), [183, 183, 80]);
     }
 }

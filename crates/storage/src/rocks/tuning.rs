@@ -8,7 +8,7 @@ use rocksdb::{
     Options as RocksOptions, WriteBufferManager, statistics::StatsLevel,
 };
 
-use super::{open::Tolerance, space::Sizes};
+use super::{flush_size, open::Tolerance, space::Sizes};
 use crate::{
     Options, keys,
     options::{KIB, MIB},
@@ -17,8 +17,8 @@ use crate::{
 /// Memtables of each family. Writers stop when all wait for their flush. Each flush writes the bodies that are in flight, so two
 /// large ones write less than three small ones.
 const MEMTABLES: u8 = 2;
-/// Number of equal shares into which one memtable of each family divides its part of the memory.
-const SHARES: usize = 32;
+/// The memtables of all families but that of bodies are sized in these parts of the memory.
+const SHARES: usize = 64;
 /// Number of files in level 0 at which the small families are compacted. Each flush adds one, however small.
 const SMALL_FILES: i32 = 12;
 
@@ -76,12 +76,12 @@ pub(super) fn database(
 }
 
 pub(super) fn families(cache: &Cache, sizes: &Sizes, tolerance: Tolerance) -> Vec<ColumnFamilyDescriptor> {
-    let share = sizes.memory / usize::from(MEMTABLES) / SHARES;
+    let share = sizes.memory / SHARES;
     let families = [
         // Each batch adds some 100 bytes here, and a full memtable has all families flushed.
         (keys::CF_DEFAULT, family(cache, 2 * share)),
         (keys::CF_LOG, queue_family(cache, 4 * share, sizes)),
-        (keys::CF_BODY, body_family(cache, 24 * share, sizes)),
+        (keys::CF_BODY, body_family(cache, flush_size::largest(sizes.memory), sizes)),
         (keys::CF_META, family(cache, share)),
         (keys::CF_CHECKPOINT, checkpoint_family(cache, 3 * share)),
     ];
