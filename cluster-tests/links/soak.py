@@ -23,9 +23,8 @@ from brokers import HOST, PORTS, Cluster, until
 from device import text
 
 HOUR_NS = 3600 * 10**9
-# The wall clock gains an hour in each round. After this many rounds, one node is restarted.
-ROUNDS_PER_RESTART = 8
-ROUND_S = 9.0
+# The wall clock gains an hour in each round, and one node is restarted: a single restart's cost scatters by a fifth.
+ROUND_S = 7.0
 # The node that is measured. It is never restarted, so that a leak adds up.
 OLD = "n1"
 # Caches and histories fill during these rounds.
@@ -176,7 +175,7 @@ class Soak:
                 channel.basic_publish("", queue, bytes(1000), pika.BasicProperties(headers=headers))
         for queue in "keys", "groups":
             take(channel, queue, 20)
-        # Enough for RocksDB to flush and compact between two restarts.
+        # Enough for RocksDB to flush and compact several times a day.
         for _ in range(4):
             channel.basic_publish("", name, bytes(1 << 20))
 
@@ -202,7 +201,7 @@ class Soak:
         self.churn()
         self.rounds += 1
         self.offset_ns.value += HOUR_NS
-        restart = self.restart() if self.rounds % ROUNDS_PER_RESTART == 0 else {}
+        restart = self.restart()
         time.sleep(max(1.0, begun + ROUND_S - time.monotonic()))
         process = self.process(OLD)
         return restart | {
@@ -218,9 +217,8 @@ class Soak:
 
     def restart(self) -> Sample:
         """Restarts one of the other nodes: every other time by a kill."""
-        turn = self.rounds // ROUNDS_PER_RESTART
-        name = f"n{2 + turn % 2}"
-        if turn // 2 % 2:
+        name = f"n{2 + self.rounds % 2}"
+        if self.rounds // 2 % 2:
             self.cluster.kill(name)
         else:
             self.cluster.stop(name)
@@ -310,8 +308,7 @@ def cpu_ns(process: Path) -> int:
 
 
 def means(samples: list[Sample]) -> Sample:
-    names = sorted({name for sample in samples for name in sample})
-    return {name: round(statistics.fmean(one[name] for one in samples if name in one), 3) for name in names}
+    return {name: round(statistics.fmean(one[name] for one in samples), 3) for name in sorted(samples[0])}
 
 
 def judge(samples: list[Sample], share_rewritten: float, share_with_history: float) -> list[tuple[bool, str]]:
@@ -344,7 +341,7 @@ def main() -> int:
         soak.fill()
         share_rewritten = soak.share_rewritten()
         print(f"{share_rewritten:.0%} of the waiting messages are written in an hour", flush=True)
-        while time.monotonic() < end or soak.rounds < UNJUDGED_ROUNDS + 3 * ROUNDS_PER_RESTART:
+        while time.monotonic() < end or soak.rounds < 2 * UNJUDGED_ROUNDS:
             samples.append(soak.run_round())
             (arguments.folder / "samples.json").write_text(json.dumps(samples))
             if soak.rounds % 24 == 0:
