@@ -3,8 +3,8 @@
 //! A flush writes what is still needed, so the larger the memtables, the fewer bodies are written twice. While
 //! consumers keep up, little is needed, and small memtables do as well. So the size follows what the last flush wrote.
 //!
-//! The memtables that are being flushed and those that fill meanwhile share the memory. A long flush gets no more than
-//! half of it, so that writers can go on. Before a short one, the memtables may take more.
+//! The memtables that are being flushed and those that fill meanwhile share the memory. Writers stop when the latter have
+//! three eighths of it. A long flush gets no more than that, so that they seldom do; a short one gets up to half.
 
 use std::hash::{BuildHasher, RandomState};
 
@@ -24,11 +24,6 @@ const SHORT_FLUSH_PARTS: usize = 8;
 const JITTER_MAX: usize = 30;
 /// The size is checked each time that this much was written. Unit: bytes.
 const CHECK_BYTES: usize = MIB;
-
-/// Returns the most that the memtables hold before a flush, given all memory for them. Unit: bytes.
-pub(super) fn largest(memory: usize) -> usize {
-    memory / 8 * 5
-}
 
 /// Sets the limit of RocksDB's write buffer manager, which starts a flush at seven eighths of it. While all memtables
 /// together exceed the limit, it does so at half of it.
@@ -56,6 +51,7 @@ impl FlushSize {
     pub(super) fn new(manager: WriteBufferManager) -> Self {
         let jitter_percent = usize::from(RandomState::new().hash_one(()).to_le_bytes()[0]) % JITTER_MAX;
         let policy = Policy { memory: manager.get_buffer_size(), jitter_percent, flushed: 0, usual_flush: 0 };
+        manager.set_buffer_size(policy.highest());
         FlushSize { manager, policy, unchecked_bytes: 0 }
     }
 
@@ -74,12 +70,15 @@ impl FlushSize {
 }
 
 impl Policy {
+    fn highest(&self) -> usize {
+        self.memory / 4 * 3
+    }
+
     /// Returns the limit, given what all flushes have written so far.
     fn limit(&mut self, is_flushing: bool, flushed: u64) -> usize {
-        let highest = largest(self.memory) / 7 * 8;
         // RocksDB stops writers at a number of memtables, so they must be large while the disk is behind.
         if is_flushing {
-            return highest;
+            return self.highest();
         }
         if flushed > self.flushed {
             let last_flush = usize::try_from(flushed - self.flushed).unwrap_or(usize::MAX);
@@ -87,10 +86,10 @@ impl Policy {
             self.flushed = flushed;
         }
         if self.usual_flush > self.memory / SHORT_FLUSH_PARTS {
-            return self.memory / 2;
+            return self.memory / 7 * 3;
         }
         let size = (self.usual_flush * GROWTH).max(BYTES_MIN);
-        (size + size / 100 * self.jitter_percent).min(highest)
+        (size + size / 100 * self.jitter_percent).min(self.highest())
     }
 }
 
@@ -107,12 +106,12 @@ mod tests {
     #[test]
     fn the_size_follows_the_last_flushes_between_its_bounds() {
         let checks = [0, 1, 9, 9, 49, 50, 51, 52, 53, 54].map(|flushed| (false, flushed));
-        assert_eq!(limits(0, checks), [20, 20, 80, 80, 128, 183, 100, 50, 25, 20]);
-        assert_eq!(limits(25, checks), [25, 25, 100, 100, 128, 183, 125, 63, 32, 25]);
+        assert_eq!(limits(0, checks), [20, 20, 80, 80, 110, 192, 100, 50, 25, 20]);
+        assert_eq!(limits(25, checks), [25, 25, 100, 100, 110, 192, 125, 63, 32, 25]);
     }
 
     #[test]
     fn a_running_flush_leaves_the_highest_limit_to_writers_and_counts_as_a_whole() {
-        assert_eq!(limits(0, [(true, 0), (true, 3), (false, 8)]), [183, 183, 80]);
+        assert_eq!(limits(0, [(true, 0), (true, 3), (false, 8)]), [192, 192, 80]);
     }
 }

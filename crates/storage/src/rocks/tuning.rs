@@ -8,7 +8,7 @@ use rocksdb::{
     Options as RocksOptions, WriteBufferManager, statistics::StatsLevel,
 };
 
-use super::{flush_size, open::Tolerance, space::Sizes};
+use super::{open::Tolerance, space::Sizes};
 use crate::{
     Options, keys,
     options::{KIB, MIB},
@@ -81,7 +81,7 @@ pub(super) fn families(cache: &Cache, sizes: &Sizes, tolerance: Tolerance) -> Ve
         // Each batch adds some 100 bytes here, and a full memtable has all families flushed.
         (keys::CF_DEFAULT, family(cache, 2 * share)),
         (keys::CF_LOG, queue_family(cache, 4 * share, sizes)),
-        (keys::CF_BODY, body_family(cache, flush_size::largest(sizes.memory), sizes)),
+        (keys::CF_BODY, body_family(cache, sizes.memory / usize::from(MEMTABLES), sizes)),
         (keys::CF_META, family(cache, share)),
         (keys::CF_CHECKPOINT, checkpoint_family(cache, 3 * share)),
     ];
