@@ -73,7 +73,8 @@ fn train(root: &Path, counting: &Path, raw: &Path) -> Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         removed => removed.with_context(|| format!("cannot remove {}", raw.display()))?,
     }
-    let nodes = bench::train(root, counting).context("the training has failed; --no-pgo builds without it")?;
+    let nodes =
+        bench::train(root, counting).context("the training has failed; `package --no-pgo` builds without it")?;
     check_profiles(raw, &nodes)
 }
 
