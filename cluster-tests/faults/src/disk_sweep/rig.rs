@@ -3,7 +3,8 @@
 //! Each rig fills its own, because they contain the cluster's id and addresses. Nodes with copies of one set would take
 //! the nodes of another rig for their peers.
 
-use anyhow::{Context, Result, ensure};
+use amqp_codec::{Method, methods::basic};
+use anyhow::{Context, Result, bail, ensure};
 use rand::rngs::StdRng;
 use types::FieldTable;
 
@@ -15,7 +16,7 @@ use super::{
     wait::{eventually, require},
 };
 use crate::{
-    amqp::Client,
+    amqp::{Client, Incoming},
     api::{self, Replica},
     check::replicas,
     host::Need,
@@ -97,6 +98,9 @@ impl Rig {
             rig.add_backlog()?;
         }
         rig.add_generation(FILLING)?;
+        if disks == Disks::Tight {
+            rig.shorten_backlog()?;
+        }
         rig.add_generation(if disks == Disks::Tight { FILLED_TIGHT } else { FILLED })?;
         rig.stock.consume_batch(rig.world.amqp(1))?;
         rig.wait_until_level()?;
@@ -124,6 +128,18 @@ impl Rig {
         self.wait_until_level()?;
         self.world.kill_running()?;
         self.world.restart(&self.world.all())
+    }
+
+    /// Deletes the backlog's first message. The next table then overlaps all of the backlog's, so that RocksDB merges them.
+    fn shorten_backlog(&self) -> Result<()> {
+        let mut client = Client::open(self.world.amqp(1), "backlog")?;
+        client.tx_select()?;
+        let Some(Incoming::Content { method: Method::BasicGetOk(ok), .. }) = client.get("backlog")? else {
+            bail!("the backlog is empty");
+        };
+        client.push(&basic::Ack { delivery_tag: ok.delivery_tag, multiple: false });
+        client.fence()?;
+        client.close()
     }
 
     fn add_generation(&mut self, next_settings: Variables) -> Result<()> {
