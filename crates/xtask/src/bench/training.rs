@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use super::{Broker, PORT_OFFSET, end, load::Generator, work::Load};
 use crate::cluster::{Cluster, ClusterSpec};
 
-/// What may be added to the offset of the benchmark's ports. Another checkout can be training, too.
+/// Offsets from the benchmark's ports. The training takes the first whose ports are free, so that checkouts can train at once.
 const PORT_STEPS: [u16; 6] = [40, 50, 60, 70, 80, 90];
 /// The nodes are sized for a usual server, whatever the machine that builds has.
 const CORES: u8 = 8;
