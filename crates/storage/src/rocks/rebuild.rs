@@ -13,7 +13,7 @@ use types::GroupId;
 use super::{
     Disk, blank, classify,
     examine::{Examined, name_of, named_in},
-    manifest,
+    folder_bytes, manifest,
     open::{self, Tolerance},
 };
 use crate::{Checkpoint, Error, Options, keys, options::MIB, packed};
@@ -48,7 +48,7 @@ struct Refill<'a> {
 /// Makes the new store in the folder `to`, whose contents are deleted.
 ///
 /// # Errors
-/// When a checkpoint cannot be decoded, or the new store cannot be written.
+/// When a checkpoint cannot be decoded, or the new store cannot be written or would not fit.
 pub(crate) fn rebuild(
     old: Examined,
     to: &Path,
@@ -80,6 +80,7 @@ pub(crate) fn rebuild(
         new.sync()?;
         damaged.extend(refill.errors.iter().filter_map(|error| named_in(error, &tables)));
         if damaged.len() == chosen.len() {
+            refill.check_room_for_repair(needed.len())?;
             return Ok(refill.left_out);
         }
     }
@@ -259,10 +260,24 @@ impl Refill<'_> {
     }
 
     fn write(&mut self) -> Result<(), Error> {
-        let written = 2 * u64::try_from(self.batch.size_in_bytes()).unwrap_or(0);
-        if self.to.free_bytes()? < FREE_BYTES_MIN + written + self.to.unflushed_bytes() {
+        self.check_room(2 * u64::try_from(self.batch.size_in_bytes()).unwrap_or(0))?;
+        self.to.write(std::mem::take(&mut self.batch))
+    }
+
+    /// Checks that the bodies that may return fit a second time, since the old store keeps them. A repair that filled the disk would
+    /// block the publishers of all nodes, and outlast the fault. Their sizes cannot be read, so this takes the average of all entries.
+    fn check_room_for_repair(&self, all_entries: usize) -> Result<(), Error> {
+        if !self.left_out.may_return {
+            return Ok(());
+        }
+        let store_bytes = folder_bytes(self.from.db.path()).map_err(|e| Error::disk(REBUILD, e))?;
+        self.check_room(store_bytes / u64::try_from(all_entries).unwrap_or(u64::MAX) * self.left_out.entries)
+    }
+
+    fn check_room(&self, bytes: u64) -> Result<(), Error> {
+        if self.to.free_bytes()? < FREE_BYTES_MIN + bytes + self.to.unflushed_bytes() {
             return Err(Error::disk(REBUILD, "the disk has no room for the messages of the damaged tables"));
         }
-        self.to.write(std::mem::take(&mut self.batch))
+        Ok(())
     }
 }
