@@ -18,6 +18,7 @@ pub mod log_store;
 pub(crate) mod long_work;
 pub(crate) mod network;
 pub(crate) mod reconfigure;
+mod rest;
 pub mod retained_vote;
 pub mod state_machine;
 pub(crate) mod terms;

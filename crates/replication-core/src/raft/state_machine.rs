@@ -29,7 +29,7 @@ use crate::{
     blocking, log_codec,
     machine::{Encoded, EntryAt, Frozen, Machine, leader_of},
     metrics,
-    raft::{lease::Lease, log_store::GroupLog, long_work},
+    raft::{lease::Lease, log_store::GroupLog, long_work, rest},
     raft_types::{C, LogId, SnapshotData, SnapshotMeta, StoredMembership},
     witness::{EntryId, MachineState, Witness},
 };
@@ -37,12 +37,6 @@ use crate::{
 /// How long a replaced leader still acts on its own entries, so that a leadership transfer loses none of their outcomes. A
 /// partition takes longer than this to time out a link, and with it the node's consumers.
 const HANDOVER_GRACE: Duration = Duration::from_secs(1);
-/// The bounds of the rest between two steps of an entry.
-const REST_MIN: Duration = Duration::from_millis(1);
-const REST_MAX: Duration = Duration::from_millis(50);
-/// After a longer entry the thread rests too. Another group's entry needs dozens of polls, and after a mere yield each of them
-/// could wait for one more such entry.
-const LONG_ENTRY: Duration = Duration::from_millis(5);
 
 /// Applies a group's committed entries to its machine, as openraft's state machine.
 #[derive(Debug)]
@@ -144,8 +138,7 @@ impl<M: Machine> StateMachine<M> {
         !self.lease.has_majority(self.node, term, HANDOVER_GRACE, &voters, |_| true)
     }
 
-    /// Applies an entry. After each of its steps the thread rests for as long, so that a node with few cores goes on serving.
-    /// Returns how long the last step took.
+    /// Applies an entry, and returns how long the last step took.
     async fn apply_in_steps(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) -> Duration {
         let mut begun = Instant::now();
         self.begin_entry(log_id, payload);
@@ -155,7 +148,7 @@ impl<M: Machine> StateMachine<M> {
                 if !self.machine.lock().has_steps() {
                     break;
                 }
-                rest(begun.elapsed()).await;
+                rest::after_step(begun.elapsed()).await;
                 begun = Instant::now();
                 self.machine.lock().step();
             }
@@ -202,10 +195,6 @@ impl<M: Machine> StateMachine<M> {
     }
 }
 
-async fn rest(wanted: Duration) {
-    tokio::time::sleep(wanted.clamp(REST_MIN, REST_MAX)).await;
-}
-
 impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
     type SnapshotData = SnapshotData;
     type SnapshotBuilder = Builder;
@@ -220,14 +209,13 @@ impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
     {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
+            rest::before_entry().await;
             self.held_back(|machine| machine.congested().or_else(|| machine.being_encoded())).await;
             let taken = self.apply_in_steps(entry.log_id, &entry.payload).await;
             if let Some(responder) = responder {
                 responder.send(());
             }
-            if taken > LONG_ENTRY {
-                rest(taken / 4).await;
-            }
+            rest::after_entry(taken).await;
             if self.machine.lock().is_time_to_yield() {
                 tokio::task::yield_now().await;
             }
