@@ -41,7 +41,7 @@ class Broker:
     def __init__(self, http: int, amqp: int) -> None:
         self.http, self.amqp = http, amqp
 
-    def request(self, method: str, path: str, body: object = None, login: str = "guest:guest") -> tuple[int, Any]:
+    def fetch(self, method: str, path: str, body: object = None, login: str = "guest:guest") -> tuple[int, bytes]:
         headers = {
             "Authorization": "Basic " + base64.b64encode(login.encode()).decode(),
             "Content-Type": "application/json",
@@ -49,7 +49,11 @@ class Broker:
         with contextlib.closing(http.client.HTTPConnection(HOST, self.http, timeout=TIMEOUT_S)) as connection:
             connection.request(method, f"/api/{path}", None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
-            return response.status, json.loads(response.read() or "null")
+            return response.status, response.read()
+
+    def request(self, method: str, path: str, body: object = None, login: str = "guest:guest") -> tuple[int, Any]:
+        status, text = self.fetch(method, path, body, login)
+        return status, json.loads(text or "null")
 
     def api(self, method: str, path: str, body: object = None, login: str = "guest:guest") -> Any:
         status, answer = self.request(method, path, body, login)

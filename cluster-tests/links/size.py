@@ -1,7 +1,8 @@
 """The size test: operations on a cluster with 100,000 queues, a million bindings and 10 million messages.
 
-A bystander publishes one message at a time on each node. While one of its confirms waits, the node's Raft thread
-may spend 50 ms of CPU time, and no leader may change. `cargo xtask size` runs it.
+Each node's peer port is pinged, which its Raft thread answers as it does heartbeats. While a ping waits, that thread
+may spend 50 ms of CPU time, and no leader may change. The same figure is printed for the confirms of a bystander, which
+also wait for other clients, while the Raft thread comes and goes. `cargo xtask size` runs it.
 """
 
 import argparse
@@ -11,7 +12,7 @@ import socket
 import sys
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +23,9 @@ from brokers import HOST, Cluster, until
 STALL_MS_MAX = 50
 PATIENCE_S = 900
 QUORUM = {"x-queue-type": "quorum"}
+# The frames of HTTP/2, up to the 8 bytes that a ping carries.
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes.fromhex("000000 04 00 00000000")
+PING, PONG = bytes.fromhex("000008 06 00 00000000"), bytes.fromhex("000008 06 01 00000000")
 LARGE = "queues/%2F/large"
 
 
@@ -84,18 +88,47 @@ def is_raft(thread: Path) -> bool:
     return False
 
 
-class Bystander(threading.Thread):
-    """Notes the most CPU time that a node's Raft thread has spent while one confirm waited."""
+def pinger(port: int) -> Callable[[], None]:
+    """Returns a function that pings a peer port, and waits for the answer."""
+    peer = socket.create_connection((HOST, port), PATIENCE_S)
+    peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    peer.sendall(PREFACE)
+    reader = peer.makefile("rb")
 
-    def __init__(self, cluster: Cluster, node: str) -> None:
+    def ping() -> None:
+        peer.sendall(PING + bytes(8))
+        while (head := reader.read(9)) != PONG:
+            if not head:
+                raise ConnectionResetError
+            payload = reader.read(int.from_bytes(head[:3], "big"))
+            if head == PING:
+                peer.sendall(PONG + payload)
+        reader.read(8)
+
+    return ping
+
+
+def publisher(port: int, queue: str) -> Callable[[], None]:
+    """Returns a function that publishes a message, and waits for its confirm."""
+    client = Client(port)
+    client.call(spec.Queue.Declare(queue=queue, durable=True, arguments=QUORUM | {"x-max-length": 1}))
+    client.call(spec.Confirm.Select())
+    frames = message(queue, spec.BasicProperties())
+
+    def publish() -> None:
+        client.socket.sendall(frames)
+        client.read()
+
+    return publish
+
+
+class Probe(threading.Thread):
+    """Repeats a request, and notes the most CPU time that a node's Raft thread has spent while one waited."""
+
+    def __init__(self, pid: int, request: Callable[[], None]) -> None:
         super().__init__(daemon=True)
-        tasks = Path(f"/proc/{cluster.processes[node].pid}/task").iterdir()
-        self.clock = next(filter(is_raft, tasks)) / "schedstat"
-        self.client = Client(cluster.ports[node]["amqp"])
-        self.client.call(spec.Queue.Declare(queue=node, durable=True, arguments=QUORUM | {"x-max-length": 1}))
-        self.client.call(spec.Confirm.Select())
-        self.message = message(node, spec.BasicProperties())
-        self.longest_ms, self.confirms = 0.0, 0
+        self.clock = next(filter(is_raft, Path(f"/proc/{pid}/task").iterdir())) / "schedstat"
+        self.request, self.longest_ms, self.answers = request, 0.0, 0
         self.start()
 
     def cpu_ms(self) -> float:
@@ -105,15 +138,14 @@ class Bystander(threading.Thread):
         with contextlib.suppress(OSError, AttributeError):
             while True:
                 before = self.cpu_ms()
-                self.client.socket.sendall(self.message)
-                self.client.read()
+                self.request()
                 self.longest_ms = max(self.longest_ms, self.cpu_ms() - before)
-                self.confirms += 1
-                time.sleep(0.01)
+                self.answers += 1
+                time.sleep(0.005)
 
     def take(self) -> float:
-        wanted = self.confirms + 2
-        until(lambda: self.confirms >= wanted, "the bystander's confirm")
+        wanted = self.answers + 2
+        until(lambda: self.answers >= wanted, "the probe's answer")
         longest_ms, self.longest_ms = self.longest_ms, 0.0
         return longest_ms
 
@@ -125,7 +157,8 @@ class Size:
         # With two workers, the Raft groups have a thread of their own.
         self.cluster = Cluster(folder, nodes, "node.threads = 2\nstorage.checkpoint_entries = 5000", is_small=False)
         self.queues, self.bindings, self.messages = (int(count * scale) for count in (100_000, 1_000_000, 10_000_000))
-        self.bystanders: list[Bystander] = []
+        self.pings: list[Probe] = []
+        self.confirms: list[Probe] = []
         self.failures = 0
 
     def start(self) -> None:
@@ -133,7 +166,10 @@ class Size:
         self.cluster.start()
         # Until the first leaders are spread.
         time.sleep(15)
-        self.bystanders = [Bystander(self.cluster, node) for node in self.cluster.ports]
+        for node, ports in self.cluster.ports.items():
+            pid = self.cluster.processes[node].pid
+            self.pings.append(Probe(pid, pinger(ports["peer"])))
+            self.confirms.append(Probe(pid, publisher(ports["amqp"], node)))
         self.client = Client(self.cluster.amqp)
 
     def total(self, metric: str, nodes: Iterable[str] = ()) -> float:
@@ -149,9 +185,9 @@ class Size:
         """Waits until the Raft threads have done the steps that an operation has left."""
 
         def busiest_ms() -> float:
-            before = [bystander.cpu_ms() for bystander in self.bystanders]
+            before = [probe.cpu_ms() for probe in self.pings]
             time.sleep(1)
-            return max(one.cpu_ms() - then for one, then in zip(self.bystanders, before, strict=True))
+            return max(one.cpu_ms() - then for one, then in zip(self.pings, before, strict=True))
 
         until(lambda: busiest_ms() < 120, "idle Raft threads", PATIENCE_S)
 
@@ -161,14 +197,16 @@ class Size:
         leaderships, heap, begun = self.total("replication_leaderships_total"), self.heap_bytes(), time.monotonic()
         yield
         self.wait_for_rest()
-        stall_ms = max([bystander.take() for bystander in self.bystanders])
+        stall_ms = max(probe.take() for probe in self.pings)
+        confirm_ms = max(probe.take() for probe in self.confirms)
         if objects:
             # Until the allocator has given back what is free.
             time.sleep(2)
         elections = self.total("replication_leaderships_total") - leaderships
         holds = stall_ms <= STALL_MS_MAX and elections == 0
         self.failures += not holds
-        figures = f"{stall_ms:.0f} ms, {elections:.0f} elections, {time.monotonic() - begun:.0f} s"
+        figures = f"{stall_ms:.0f} ms ({confirm_ms:.0f} in a confirm), {elections:.0f} elections"
+        figures += f", {time.monotonic() - begun:.0f} s"
         each = f", {(self.heap_bytes() - heap) / objects:.0f} bytes each" if objects else ""
         print(f"{'ok' if holds else 'not ok'} - {what}: {figures}{each}", flush=True)
 
@@ -209,7 +247,8 @@ class Size:
             api("DELETE", "policies/big/all")
         with self.operation("list queues and bindings, and export the definitions"):
             for path in "overview", "queues?page=1&sort=messages", "bindings/big", "definitions":
-                api("GET", path)
+                # Parsing the answer would stop the probes, which are threads of this process.
+                assert self.cluster.fetch("GET", path)[0] == 200
         with self.operation("a message to all queues"):
             Client(self.cluster.amqp, "big").call(spec.Exchange.Declare(0, "all", "fanout"))
             self.bind("q{}", "all", self.queues)
