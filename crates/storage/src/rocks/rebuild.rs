@@ -80,7 +80,7 @@ pub(crate) fn rebuild(
         new.sync()?;
         damaged.extend(refill.errors.iter().filter_map(|error| named_in(error, &tables)));
         if damaged.len() == chosen.len() {
-            refill.check_room_for_repair(needed.len())?;
+            refill.check_room_for_repair(needed.len(), options)?;
             return Ok(refill.left_out);
         }
     }
@@ -266,17 +266,24 @@ impl Refill<'_> {
 
     /// Checks that the bodies that may return fit a second time, since the old store keeps them. A repair that filled the disk would
     /// block the publishers of all nodes, and outlast the fault. Their sizes cannot be read, so this takes the average of all entries.
-    fn check_room_for_repair(&self, all_entries: usize) -> Result<(), Error> {
+    fn check_room_for_repair(&self, all_entries: usize, options: &Options) -> Result<(), Error> {
         if !self.left_out.may_return {
             return Ok(());
         }
         let store_bytes = folder_bytes(self.from.db.path()).map_err(|e| Error::disk(REBUILD, e))?;
-        self.check_room(store_bytes / u64::try_from(all_entries).unwrap_or(u64::MAX) * self.left_out.entries)
+        let bytes = store_bytes / u64::try_from(all_entries).unwrap_or(u64::MAX) * self.left_out.entries;
+        // The alarm keeps the room for a flush. A small repair goes ahead on a disk that is near it anyway.
+        let flush_bytes = u64::try_from(options.memory_bytes).unwrap_or(u64::MAX);
+        self.check_room(bytes + bytes.min(flush_bytes))
     }
 
     fn check_room(&self, bytes: u64) -> Result<(), Error> {
-        if self.to.free_bytes()? < FREE_BYTES_MIN + bytes + self.to.unflushed_bytes() {
-            return Err(Error::disk(REBUILD, "the disk has no room for the messages of the damaged tables"));
+        let lacking = (FREE_BYTES_MIN + bytes + self.to.unflushed_bytes()).saturating_sub(self.to.free_bytes()?);
+        if lacking > 0 {
+            let mib = lacking.div_ceil(1 << 20);
+            let why =
+                format!("the disk has no room for the messages of the damaged tables, free at least {mib} MiB more");
+            return Err(Error::disk(REBUILD, why));
         }
         Ok(())
     }
