@@ -44,6 +44,8 @@ pub(super) async fn after_entry(taken: Duration) {
     WORKED.set(WORKED.get() + taken);
     if WORKED.get() >= LONG_ENTRIES {
         RESTS_UNTIL.set(Some(Instant::now() + REST_MAX.min(WORKED.take() / 4)));
+        // The group's own rest comes after that, so that the other groups apply their entries first.
+        before_entry().await;
     }
     after_step(taken / 4).await;
 }
@@ -66,5 +68,13 @@ mod tests {
         before_entry().await;
         assert_eq!(start.elapsed(), long / 2);
         assert!(before_entry().now_or_never().is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn other_groups_go_on_before_the_one_that_has_caused_the_rest() {
+        let start = Instant::now();
+        let heavy = after_entry(Duration::from_millis(20)).map(|()| start.elapsed().as_millis());
+        let other = before_entry().map(|()| start.elapsed().as_millis());
+        assert_eq!(tokio::join!(heavy, other), (10, 5));
     }
 }
