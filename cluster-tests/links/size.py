@@ -1,8 +1,8 @@
 """The size test: operations on a cluster with 100,000 queues, a million bindings and 10 million messages.
 
 Each node's peer port is pinged, which its Raft thread answers as it does heartbeats. While a ping waits, that thread
-may spend 50 ms of CPU time, and no leader may change. The same figure is printed for the confirms of a bystander, which
-also wait for other clients, while the Raft thread comes and goes. `cargo xtask size` runs it.
+may spend 50 ms of CPU time, and no leader may change. The confirms of a bystander also wait for other clients, while
+the Raft thread comes and goes, so they have a wider bound. `cargo xtask size` runs it.
 """
 
 import argparse
@@ -21,6 +21,7 @@ from pika import frame, spec
 from brokers import HOST, Cluster, until
 
 STALL_MS_MAX = 50
+CONFIRM_MS_MAX = 200
 PATIENCE_S = 900
 QUORUM = {"x-queue-type": "quorum"}
 # The frames of HTTP/2, up to the 8 bytes that a ping carries.
@@ -129,23 +130,29 @@ class Probe(threading.Thread):
         super().__init__(daemon=True)
         self.clock = next(filter(is_raft, Path(f"/proc/{pid}/task").iterdir())) / "schedstat"
         self.request, self.longest_ms, self.answers = request, 0.0, 0
+        self.error: Exception | None = None
         self.start()
 
     def cpu_ms(self) -> float:
         return int(self.clock.read_text().split()[0]) / 1e6
 
     def run(self) -> None:
-        with contextlib.suppress(OSError, AttributeError):
+        try:
             while True:
                 before = self.cpu_ms()
                 self.request()
                 self.longest_ms = max(self.longest_ms, self.cpu_ms() - before)
                 self.answers += 1
                 time.sleep(0.005)
+        except (OSError, AttributeError) as error:
+            # Each probe ends so when the cluster is killed.
+            self.error = error
 
     def take(self) -> float:
         wanted = self.answers + 2
-        until(lambda: self.answers >= wanted, "the probe's answer")
+        until(lambda: self.error or self.answers >= wanted, "the probe's answer")
+        if self.error:
+            raise self.error
         longest_ms, self.longest_ms = self.longest_ms, 0.0
         return longest_ms
 
@@ -203,7 +210,7 @@ class Size:
             # Until the allocator has given back what is free.
             time.sleep(2)
         elections = self.total("replication_leaderships_total") - leaderships
-        holds = stall_ms <= STALL_MS_MAX and elections == 0
+        holds = stall_ms <= STALL_MS_MAX and confirm_ms <= CONFIRM_MS_MAX and elections == 0
         self.failures += not holds
         figures = f"{stall_ms:.0f} ms ({confirm_ms:.0f} in a confirm), {elections:.0f} elections"
         figures += f", {time.monotonic() - begun:.0f} s"
