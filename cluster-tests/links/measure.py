@@ -2,7 +2,7 @@
 
 QUORATE_BINARY=PATH python measure.py links|backup|deduplication|memory|restarts
 
-`backup` needs 35 GB in the temporary directory.
+`backup` needs 15 GB in the temporary directory.
 """
 
 import contextlib
@@ -20,7 +20,7 @@ from typing import Any
 from brokers import BINARY, HOST, Cluster, quorate, until
 
 LINK_MESSAGES = 500_000
-BACKUP_MESSAGES = 5_000_000
+BACKUP_MESSAGES = 2_000_000
 CONNECTIONS = 5000
 
 
