@@ -1,8 +1,7 @@
 """The size test: operations on a cluster with 100,000 queues, a million bindings and 10 million messages.
 
-Each node's peer port is pinged, which its Raft thread answers as it does heartbeats. While a ping waits, that thread
-may spend 50 ms of CPU time, and no leader may change. The confirms of a bystander also wait for other clients, while
-the Raft thread comes and goes, so they have a wider bound. `cargo xtask size` runs it.
+On each node, the test pings the peer port, and a bystander publishes one message at a time. While a ping or a confirm
+waits, the node's Raft thread may spend 50 ms of CPU time, and no leader may change. `cargo xtask size` runs it.
 """
 
 import argparse
@@ -21,7 +20,6 @@ from pika import frame, spec
 from brokers import HOST, Cluster, until
 
 STALL_MS_MAX = 50
-CONFIRM_MS_MAX = 200
 PATIENCE_S = 900
 QUORUM = {"x-queue-type": "quorum"}
 # The frames of HTTP/2, up to the 8 bytes that a ping carries.
@@ -210,7 +208,7 @@ class Size:
             # Until the allocator has given back what is free.
             time.sleep(2)
         elections = self.total("replication_leaderships_total") - leaderships
-        holds = stall_ms <= STALL_MS_MAX and confirm_ms <= CONFIRM_MS_MAX and elections == 0
+        holds = max(stall_ms, confirm_ms) <= STALL_MS_MAX and elections == 0
         self.failures += not holds
         figures = f"{stall_ms:.0f} ms ({confirm_ms:.0f} in a confirm), {elections:.0f} elections"
         figures += f", {time.monotonic() - begun:.0f} s"
