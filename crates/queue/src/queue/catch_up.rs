@@ -13,7 +13,7 @@ use crate::{Overflow, Reference, SettlementKind, held::Taken, lanes::Lanes, pile
 
 /// A command deals with this many held messages itself, even if its entry has no budget left.
 const AT_ONCE_MESSAGES: u64 = 1000;
-/// What a message with labels takes of a budget. Any other takes 1. Returning one to a long queue takes about 5 µs.
+/// A message with labels counts as this many in a work budget, because each update of the index takes some microseconds.
 const INDEXED_WEIGHT: u64 = 16;
 /// The most messages whose labels or keys one command looks at.
 pub(crate) const INDEXED_STEP_MESSAGES: u64 = 16_384;
