@@ -212,11 +212,9 @@ fn a_node_that_may_open_few_files_turns_clients_away_and_goes_on() {
     let node = cluster.run(0, Command::new("sh").args(["-c", &limited, "sh"]));
     cluster.wait_until_ready(0);
     assert!(node.logged().contains("fewer clients than listen.connections_max"), "{}", node.logged());
-    let mut clients: Vec<TcpStream> = Vec::new();
-    while !node.logged().contains("new clients are rejected") {
-        assert!(clients.len() < 300, "{}", node.logged());
-        clients.push(TcpStream::connect(("127.0.0.1", cluster.ports[0][0])).unwrap());
-    }
+    // The system completes a connection before the node accepts it, so the log may lag behind any number of them.
+    let _clients = Vec::from_iter((0..300).map(|_| TcpStream::connect(("127.0.0.1", cluster.ports[0][0])).unwrap()));
+    wait(|| node.logged(), |log| log.contains("new clients are rejected"));
     for number in 0..20 {
         let (done, said) = cluster.ctl(0, &["queues", "declare", &format!("q{number}")]);
         assert!(done, "{said}");
