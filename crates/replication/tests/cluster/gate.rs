@@ -20,6 +20,8 @@ pub(crate) struct Gate {
     store: SimStore,
     /// What waits while the disk hangs.
     held: Mutex<Option<Vec<Held>>>,
+    /// What waits while only barriers hang.
+    barriers: Mutex<Option<Vec<Completion>>>,
     full: AtomicBool,
     has_no_room: AtomicBool,
     installed: AtomicUsize,
@@ -31,6 +33,7 @@ impl Default for Gate {
         Gate {
             store: SimStore::new(SyncMode::Immediate),
             held: Mutex::default(),
+            barriers: Mutex::default(),
             full: AtomicBool::new(false),
             has_no_room: AtomicBool::new(false),
             installed: AtomicUsize::new(0),
@@ -72,8 +75,15 @@ impl Gate {
         self.held.lock().get_or_insert_default();
     }
 
+    /// From now on no barrier completes. Entries and votes are still written, so elections can end.
+    pub(crate) fn hang_barriers(&self) {
+        self.barriers.lock().get_or_insert_default();
+    }
+
     /// The disk works again, on what has waited first.
     pub(crate) fn resume(&self) {
+        let barriers = self.barriers.lock().take();
+        barriers.into_iter().flatten().for_each(|done| self.barrier(done));
         let mut held = self.held.lock();
         for write in held.take().unwrap_or_default() {
             write(&self.store);
@@ -117,6 +127,13 @@ impl Gate {
 impl LogStore for Gate {
     fn queue_change(&self, change: Change) {
         self.write(move |store| store.queue_change(change));
+    }
+
+    fn barrier(&self, done: Completion) {
+        if let Some(barriers) = self.barriers.lock().as_mut() {
+            return barriers.push(done);
+        }
+        self.write(move |store| store.barrier(done));
     }
 
     fn write_checkpoint(&self, group: GroupId, checkpoint: Checkpoint, done: Completion) {

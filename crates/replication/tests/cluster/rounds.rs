@@ -164,8 +164,8 @@ fn a_group_whose_leader_has_a_hanging_disk_is_taken_from_the_last_round() {
     site.round(false);
     site.publish(2..4);
     let gates = Vec::from_iter((0..3).map(|at| Arc::clone(site.cluster.gate(at))));
-    // With all disks, the leadership cannot move to a healthy one.
-    gates.iter().for_each(|gate| gate.hang());
+    // A cut waits for a barrier. With all disks, it does not matter which node leads.
+    gates.iter().for_each(|gate| gate.hang_barriers());
     let gaps = site.round(true).summary.gaps;
     assert!(matches!(gaps[..], [Gap::Older { group: 1, .. }]), "{gaps:?}");
     assert_eq!([site.promote(false).bodies, site.promote(true).bodies], [bodies(0..2), bodies(0..2)]);
