@@ -35,6 +35,8 @@ pub(super) struct Outcome {
     pub(super) log: PathBuf,
     /// The last lines of output, without those of passed tests.
     pub(super) tail: VecDeque<String>,
+    /// The place and the first line of each panic. With many test programs, these are far from the end.
+    pub(super) panics: Vec<String>,
     pub(super) error: Option<String>,
     /// Set if the step did not run, because it had passed for this tree.
     pub(super) is_from_earlier_run: bool,
@@ -124,6 +126,9 @@ fn follow(command: &mut Command, outcome: &mut Outcome, is_shown: bool) -> Resul
 impl Outcome {
     fn add(&mut self, line: &str) {
         self.tally.add(line);
+        if let Some(place) = self.tail.back().filter(|last| last.contains(" panicked at ") && last.ends_with(':')) {
+            self.panics.push(format!("{place} {line}"));
+        }
         if !(line.is_empty() || line.trim_start().starts_with("ok - ") || line.ends_with("... ok")) {
             if self.tail.len() == TAIL_LINES {
                 self.tail.pop_front();
@@ -150,6 +155,12 @@ mod tests {
         result.unwrap();
         assert_eq!(outcome.tally.passed, 2);
         assert_eq!(outcome.tally.missing, ["skipped: no go"]);
+    }
+
+    #[test]
+    fn a_panic_is_kept_however_much_follows() {
+        let (outcome, _) = run(r#"echo "thread 'a' panicked at b.rs:1:2:"; echo 'no node'; seq 100"#);
+        assert_eq!(outcome.panics, ["thread 'a' panicked at b.rs:1:2: no node"]);
     }
 
     #[test]

@@ -27,7 +27,8 @@ pub(super) fn render(outcomes: &[Outcome], planned: usize, elapsed: Duration) ->
         let Some(error) = &outcome.error else { continue };
         lines.push(format!("\n{} failed: {error}. The end of {}:", outcome.name, outcome.log.display()));
         let failures = outcome.tally.failed.iter().filter(|line| !outcome.tail.iter().any(|last| last.trim() == *line));
-        lines.extend(failures.take(FAILURES_SHOWN).chain(&outcome.tail).map(|line| format!("  {line}")));
+        let failures = failures.take(FAILURES_SHOWN).chain(outcome.panics.iter().take(FAILURES_SHOWN));
+        lines.extend(failures.chain(&outcome.tail).map(|line| format!("  {line}")));
     }
     lines.push(format!("\n{}\n", table(outcomes)));
     let earlier = outcomes.iter().filter(|outcome| outcome.is_from_earlier_run).count();
