@@ -100,7 +100,8 @@ impl EnqueueRun {
 }
 
 impl EnqueueOptions {
-    /// Returns what a message with these options costs in each of its queues. Unit: bytes.
+    /// Returns what a message with these options costs in each of its queues. Replicas take that from the budget of a commit's
+    /// step, so only a new data format may change it. Unit: bytes.
     #[inline]
     pub fn message_cost(&self) -> usize {
         if self.key.is_some() {

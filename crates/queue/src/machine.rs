@@ -290,6 +290,7 @@ impl Machine {
             duplicates: &mut out.duplicates,
             buried: queue.index.is_some().then(Vec::new),
             budget: allowed,
+            has_more_to_deliver: false,
             remains: &mut self.remains,
             garbage: &mut self.garbage,
         };

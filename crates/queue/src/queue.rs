@@ -179,6 +179,8 @@ pub(crate) struct Work<'a> {
     pub(crate) buried: Option<Vec<u64>>,
     /// The messages that may still expire, become due or be dropped. The rest is left to ticks.
     pub(crate) budget: u64,
+    /// Set if deliveries from the index were left to ticks.
+    pub(crate) has_more_to_deliver: bool,
     /// Takes the messages of a large purge.
     pub(crate) remains: &'a mut Remains,
     pub(crate) garbage: &'a mut crate::Garbage,
@@ -281,6 +283,7 @@ impl Queue {
     /// Gives ready messages to consumers, and tells the leader of dead letters.
     pub(crate) fn attend(&mut self, work: &mut Work<'_>) {
         self.serve(work);
+        self.postpone_deliveries(work);
         // Deliveries use up the room that unlabelled messages had, and a dropped message can free its group.
         while self.index.is_some()
             && self.config.overflow == Overflow::DropHead

@@ -18,6 +18,9 @@ use crate::message::{batch::body_size, ranges, route::RoutePart, runs::OpenRuns}
 /// How many of the latest commands are searched for one that an acknowledgement can join. Without a limit, a batch of
 /// acknowledgements for many consumers would cost the square of their number.
 const JOIN_DISTANCE_MAX: usize = 64;
+/// What a deduplication key weighs in flight beside its cost. Among millions of keys each lookup takes microseconds, and other
+/// clients of the group wait behind all that is in flight. Unit: bytes.
+const KEY_BYTES: usize = 1280;
 
 /// The chunks in the making of one channel.
 #[derive(Debug, Default)]
@@ -268,8 +271,13 @@ impl ChunkDraft {
 
     /// Returns what the chunk will weigh in flight, besides its blob. Unit: bytes.
     pub(crate) fn command_bytes(&self) -> usize {
-        self.commands.iter().map(Command::cost).sum()
+        self.commands.iter().map(|command| command.cost() + keyed_runs(command) * KEY_BYTES).sum()
     }
+}
+
+fn keyed_runs(command: &Command) -> usize {
+    let Command::Enqueue(enqueue) = command else { return 0 };
+    enqueue.runs.iter().filter(|run| run.options.key.is_some()).count()
 }
 
 fn settle_command(disposition: Disposition, queue: QueueId, number: u32, ranges: Vec<SeqRange>) -> Command {

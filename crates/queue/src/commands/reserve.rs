@@ -32,7 +32,11 @@ pub(super) fn recall(
     let key = scope.consumer(number);
     let stopped = machine.with_queue(queue, out, |state, work| {
         let Some(slot) = state.consumers.find(&key) else {
-            return Reply::Stopped { last_seq: 0, ready: state.ready(), is_labelling: state.has_messages_to_come() };
+            return Reply::Stopped {
+                last_seq: 0,
+                ready: state.ready(),
+                is_labelling: state.has_messages_to_come(work),
+            };
         };
         let consumer = state.consumers.get_mut(slot);
         let last_seq = consumer.held.next_seq() - 1;
@@ -43,7 +47,7 @@ pub(super) fn recall(
         let verdict = if may_be_overtaken { Verdict::Withdraw } else { Verdict::Recall };
         let unsent = SeqRange { first: keep_up_to.saturating_add(1), last: last_seq };
         state.give_up(&key, &[unsent], verdict, work);
-        Reply::Stopped { last_seq, ready: state.ready(), is_labelling: state.has_messages_to_come() }
+        Reply::Stopped { last_seq, ready: state.ready(), is_labelling: state.has_messages_to_come(work) }
     });
     stopped.unwrap_or(Reply::Stopped { last_seq: 0, ready: 0, is_labelling: false })
 }

@@ -17,14 +17,18 @@ pub(super) fn apply(
     let key = scope.consumer(number);
     let stopped = machine.with_queue(queue, out, |state, work| {
         let Some(slot) = state.consumers.find(&key) else {
-            return Reply::Stopped { last_seq: 0, ready: state.ready(), is_labelling: state.has_messages_to_come() };
+            return Reply::Stopped {
+                last_seq: 0,
+                ready: state.ready(),
+                is_labelling: state.has_messages_to_come(work),
+            };
         };
         let consumer = state.consumers.get_mut(slot);
         let last_seq = consumer.held.next_seq() - 1;
         consumer.credit = last_seq;
         let surplus = SeqRange { first: keep_up_to.saturating_add(1), last: last_seq };
         state.give_up(&key, &[surplus], Verdict::Withdraw, work);
-        Reply::Stopped { last_seq, ready: state.ready(), is_labelling: state.has_messages_to_come() }
+        Reply::Stopped { last_seq, ready: state.ready(), is_labelling: state.has_messages_to_come(work) }
     });
     stopped.unwrap_or(Reply::Refused(Refusal::NoSuchQueue))
 }

@@ -195,6 +195,16 @@ impl DeliveryIndex {
         !self.matcher.pending_keys.is_empty()
     }
 
+    /// Returns the match key under which [`Self::next_match`] has found its last match.
+    pub(crate) fn first_pending(&self) -> Option<u64> {
+        self.matcher.pending_keys.first().copied()
+    }
+
+    /// Has [`Self::next_match`] go on with the next match key.
+    pub(crate) fn skip_first_pending(&mut self) {
+        self.matcher.pending_keys.pop_first();
+    }
+
     /// Marks the match keys of all ready consumers as pending, and no others.
     pub(crate) fn mark_all_pending(&mut self) {
         self.clear_pending();

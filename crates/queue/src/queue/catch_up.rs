@@ -95,8 +95,8 @@ impl Queue {
     }
 
     /// Returns whether a consumer that finds nothing has to ask again.
-    pub(crate) fn has_messages_to_come(&self) -> bool {
-        self.needs_labels() || self.is_catching_up()
+    pub(crate) fn has_messages_to_come(&self, work: &Work<'_>) -> bool {
+        self.needs_labels() || self.is_catching_up() || self.has_deliveries_left(work)
     }
 
     /// Notes which work is left after a command or a step, and has the next tick continue it.
@@ -109,7 +109,7 @@ impl Queue {
         let has_expired = self.all_lanes().map(Lanes::next_expiry).any(|at| at <= work.now);
         self.behind.get_or_insert_default().has_expired = has_expired;
         let is_too_long = self.config.overflow == Overflow::DropHead && self.is_over();
-        if self.is_catching_up() || is_too_long {
+        if self.is_catching_up() || is_too_long || work.has_more_to_deliver {
             self.due_at = self.next_due();
         } else {
             self.behind = None;

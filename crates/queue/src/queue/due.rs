@@ -15,6 +15,7 @@ impl Queue {
     /// Does what is due, as far as the budget goes, and notes when something is due next.
     pub(crate) fn due(&mut self, work: &mut Work<'_>, budget: &mut u64) {
         self.tidy_index(work.now);
+        self.resume_deliveries(work);
         self.time_out(work);
         let allowed = work.budget.min(*budget);
         let mut left = allowed;

@@ -1,6 +1,6 @@
 //! Keeps a queue's [index](crate::index), and serves consumers from it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use capabilities::Capability;
 use types::{ConsumerKey, Timestamp};
@@ -10,6 +10,10 @@ use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Se
 
 /// The most labels that are dropped one by one. If more messages die at once, the others are labelled anew, which goes in steps.
 const FORGOTTEN_MAX: u64 = 16_384;
+/// What a delivery from the index takes of an entry's budget, which then allows about 500.
+const DELIVERY_WORK: u64 = 96;
+/// Each match key gets this many more when the entry has no budget left, so that no consumer waits for another's backlog.
+const DELIVERIES_MIN: u64 = 16;
 
 impl Queue {
     /// Returns whether the leader has to label messages.
@@ -128,7 +132,8 @@ impl Queue {
         }
     }
 
-    /// Gives offered messages to ready consumers until no pair is left. The queue must have an index.
+    /// Gives offered messages to ready consumers until no pair is left, or the entry's budget is used up. The queue must have an
+    /// index.
     pub(super) fn serve_from_index(&mut self, work: &mut Work<'_>) {
         self.forget_buried(work);
         let mut index = self.index.take().expect("`serve` has checked that there is an index");
@@ -144,9 +149,24 @@ impl Queue {
         }
         let none = BTreeSet::new();
         let mut served = Vec::new();
+        // A length limit would drop or reject messages for those that consumers have yet to take.
+        let is_bounded = work.format.has(Capability::BoundedCommands) && !self.is_limited();
+        let mut beyond_budget = BTreeMap::<Option<u64>, u64>::new();
+        let mut is_cut_short = false;
         while let Some((key, position)) =
             index.next_match(self.declined.as_ref().map_or(&none, |all| &all.refusals), work.format)
         {
+            if is_bounded && work.budget >= DELIVERY_WORK {
+                work.budget -= DELIVERY_WORK;
+            } else if is_bounded {
+                let count = beyond_budget.entry(index.first_pending()).or_default();
+                if *count == DELIVERIES_MIN {
+                    index.skip_first_pending();
+                    is_cut_short = true;
+                    continue;
+                }
+                *count += 1;
+            }
             let slot = self.consumers.find(&key).expect("a subscriber is attached");
             let order = self.consumers.get(slot).order;
             let message = index.deliver(position, order).expect("an offered message is ready");
@@ -162,6 +182,33 @@ impl Queue {
         // `rotate` has applied the changes that these deliveries caused.
         self.consumers.take_ring_changes();
         self.close_deliveries(served);
+        if is_cut_short {
+            index.mark_all_pending();
+        }
         self.index = Some(index);
+    }
+
+    /// Returns whether deliveries from the index may be left because the entry has no budget for them.
+    pub(super) fn has_deliveries_left(&self, work: &Work<'_>) -> bool {
+        work.budget < DELIVERY_WORK && self.index.as_ref().is_some_and(|index| index.has_pending())
+    }
+
+    /// Leaves the deliveries that are still pending at the end of an entry to the next. A snapshot has no pending keys.
+    pub(super) fn postpone_deliveries(&mut self, work: &mut Work<'_>) {
+        if let Some(index) = self.index.as_mut().filter(|index| index.has_pending()) {
+            index.clear_pending();
+            self.behind.get_or_insert_default();
+            work.has_more_to_deliver = true;
+        }
+    }
+
+    /// Has the index look for the deliveries that an earlier entry may have left.
+    pub(super) fn resume_deliveries(&mut self, work: &mut Work<'_>) {
+        let may_have_some = self.behind.is_some() && !self.is_catching_up() && !self.is_limited();
+        if may_have_some && let Some(index) = &mut self.index {
+            index.mark_all_pending();
+            // That bounds the queues that one tick resumes.
+            work.budget = work.budget.saturating_sub(DELIVERIES_MIN * DELIVERY_WORK);
+        }
     }
 }

@@ -15,7 +15,7 @@ fn size(quick: u64, full: u64) -> u64 {
 }
 
 /// Returns a number that fills 64 bits, as hashes do: smaller ones would be packed into less memory.
-fn hash(key: u64) -> u64 {
+pub(super) fn hash(key: u64) -> u64 {
     scattered(key + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 

@@ -1,9 +1,12 @@
 //! One entry does the same work on a long queue as on one that is ten times as long, and ticks do the rest.
 
+use bytes::Bytes;
 use capabilities::Capability;
 
 use super::*;
-use crate::{Changes, Deduplication, DeduplicationKey, Grouping, Overflow, TransactionStep, remains::STEP_MESSAGES};
+use crate::{
+    Changes, Deduplication, DeduplicationKey, Grouping, Overflow, Selector, TransactionStep, remains::STEP_MESSAGES,
+};
 
 const LONG: u64 = STEP_MESSAGES + 20_000;
 
@@ -256,9 +259,77 @@ fn a_part_of_very_many_held_messages_is_given_up_in_steps() {
 }
 
 #[test]
+fn messages_of_groups_are_delivered_in_steps() {
+    let [small, large] = [3000, 30_000].map(|count| {
+        let mut group = grouped(count, 300);
+        group.attach(1, |_| prefetch(u32::MAX));
+        let at_once = group.stats().unacked;
+        let stop = Command::StopDeliveries { queue: QUEUE, number: 1, keep_up_to: u64::MAX };
+        let mut stopped = Group { machine: group.machine.clone(), now: group.now };
+        let out = stopped.run(1, stop);
+        assert!(matches!(reply(&out), Reply::Stopped { is_labelling: true, .. }), "{:?}", reply(&out));
+        stopped.machine.check().unwrap();
+        finish(&mut group);
+        assert_eq!(group.stats().unacked, count);
+        at_once
+    });
+    assert_eq!(small, large);
+}
+
+#[test]
+fn a_command_that_uses_up_the_budget_does_not_end_the_deliveries_of_groups() {
+    let mut group = grouped(10_000, 300);
+    let attach = Command::Attach { queue: QUEUE, number: 1, options: prefetch(u32::MAX) };
+    let look = Command::Inspect { queue: QUEUE };
+    group.apply(1, vec![attach, look.clone(), look.clone(), look], 0);
+    assert!(group.stats().unacked < 2000);
+    finish(&mut group);
+    assert_eq!(group.stats().unacked, 10_000);
+}
+
+#[test]
+fn the_deliveries_of_groups_hold_up_no_timer_of_another_queue() {
+    let (mut group, queue) = (grouped(30_000, 300), QueueId(QUEUE.0 + 1));
+    let options = EnqueueOptions { ttl_ms: Some(2), ..EnqueueOptions::default() };
+    let runs = vec![EnqueueRun { queue, first_slot: 0, count: 1, options }];
+    let create = Command::CreateQueue { queue, config: QueueConfig::default() };
+    group.apply(0, vec![create, Command::Enqueue(Enqueue { runs, ..Enqueue::default() })], 1);
+    group.attach(1, |_| prefetch(u32::MAX));
+    (0..3).for_each(|_| drop(group.run(0, Command::Tick)));
+    assert!(group.stats().ready > 0);
+    assert_eq!(group.machine.stats(queue).unwrap().expired, 1);
+}
+
+#[test]
+fn the_backlog_of_one_selector_holds_up_no_other() {
+    for (many, one) in [(1, 2), (2, 1)] {
+        let mut group = in_steps(QueueConfig { is_paused: true, ..QueueConfig::default() });
+        for key in [many, one] {
+            let selector = Box::new(Selector { column: Bytes::from_static(b"id"), values: vec![index::hash(key)] });
+            let options = prefetch(u32::MAX);
+            group.run(key, Command::AttachSelective { queue: QUEUE, number: 1, options, selector });
+        }
+        group.publish_labelled(5000, |position| if position == 4999 { one } else { many });
+        let out = group.run(0, Command::ConfigureQueue { queue: QUEUE, config: QueueConfig::default() });
+        assert!(out.deliveries.iter().any(|delivery| delivery.consumer.session.serial == one));
+        assert!(finish(&mut group) > 3000);
+    }
+}
+
+#[test]
+fn a_limit_drops_no_message_of_a_group_that_a_consumer_has_room_for() {
+    let grouping = Some(Box::new(Grouping { is_ordered: true, ..Grouping::default() }));
+    let mut group = in_steps(QueueConfig { grouping, max_length: Some(1), ..QueueConfig::default() });
+    group.attach(1, |_| prefetch(u32::MAX));
+    group.publish_labelled(5000, |position| position % 300);
+    assert_eq!((group.stats().unacked, group.stats().dropped), (5000, 0));
+}
+
+#[test]
 fn held_messages_of_groups_return_in_steps_and_pass_to_the_next_consumer() {
     let mut group = grouped(20_000, 3000);
     group.attach(1, |_| prefetch(u32::MAX));
+    finish(&mut group);
     group.run(1, Command::CloseSession);
     assert_eq!((group.stats().returned, group.stats().ready), (0, 20_000));
     group.machine.check().unwrap();
@@ -271,6 +342,7 @@ fn held_messages_of_groups_return_in_steps_and_pass_to_the_next_consumer() {
 fn a_purge_beside_many_held_messages_of_groups_is_seen_at_once_and_spares_them() {
     let mut group = grouped(60_000, 7);
     group.attach(1, |_| prefetch(20_000));
+    finish(&mut group);
     group.publish(10, own_delay);
     assert_eq!(reply(&group.run(0, Command::Purge { queue: QUEUE })), &Reply::Purged { messages: 40_010 });
     assert_eq!((group.stats().ready, group.stats().delayed, group.stats().unacked), (0, 0, 20_000));
@@ -354,6 +426,7 @@ fn a_large_acknowledgement_is_seen_at_once_and_deliveries_go_on_after_it() {
     let mut group = in_steps(QueueConfig { grouping, ..QueueConfig::default() });
     group.publish_labelled(20_000, |position| position % 3);
     group.attach(1, |_| prefetch(15_000));
+    finish(&mut group);
     group.run(1, Command::Settle { queue: QUEUE, number: 1, ranges: everything() });
     assert_eq!((group.stats().unacked, group.stats().settled), (0, 15_000));
     let delivered_before = group.stats().delivered;
