@@ -143,6 +143,10 @@ impl Sessions for BuggySessions {
         self.0.dead_letters(group, letters);
     }
 
+    fn connection_key(&self, session: SessionId) -> Option<usize> {
+        self.0.connection_key(session)
+    }
+
     fn labels_wanted(&self, group: GroupId, queue: QueueId) {
         self.0.labels_wanted(group, queue);
     }

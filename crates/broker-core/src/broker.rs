@@ -207,6 +207,10 @@ impl Sessions for Broker {
         self.services.registry().post_replies(session, token, replies);
     }
 
+    fn connection_key(&self, session: SessionId) -> Option<usize> {
+        self.services.registry().connection_key(session)
+    }
+
     fn deliver(&self, delivery: SessionDelivery) {
         let session = delivery.consumer.session;
         self.services.registry().post(session, |to| Mail::Delivery { to, delivery });

@@ -290,6 +290,12 @@ pub trait Sessions: Send + Sync + 'static {
     /// itself: they are locked during the call.
     fn alarms_changed(&self, alarms: Vec<(NodeId, AlarmKind)>);
 
+    /// Returns a number that the open sessions of one connection share, and no other open session has. Their requests keep
+    /// their order behind a message to very many queues.
+    fn connection_key(&self, _session: SessionId) -> Option<usize> {
+        None
+    }
+
     /// Reports that the group has ended the sessions of this node, because it took the node for dead. Sessions that
     /// have consumers or unanswered chunks in the group must end.
     fn sessions_lost(&self, group: GroupId);

@@ -121,10 +121,16 @@ impl Replication {
 
     /// Waits up to five seconds for the groups that have not been sent all messages yet. To be called when the clients are gone.
     pub async fn finish_held_requests(&self) {
-        let mut clients = self.0.host.router.clients();
-        clients.retain(|_, client| client.holds_requests());
-        admin::until(|| !clients.values().any(|client| client.is_waiting())).await;
-        for (group_id, _) in clients.iter().filter(|(_, client)| client.is_waiting()) {
+        let router = &self.0.host.router;
+        let (waiting, mut clients) = (router.waiting_for(), router.clients());
+        clients.retain(|group, client| waiting.contains(group) || client.holds_requests());
+        let unfinished = || {
+            let mut groups = router.waiting_for();
+            groups.extend(clients.iter().filter(|(_, client)| client.is_waiting()).map(|(group, _)| *group));
+            groups
+        };
+        admin::until(|| unfinished().is_empty()).await;
+        for group_id in unfinished() {
             tracing::warn!(%group_id, "stopping before the group has answered, unconfirmed messages may be lost");
         }
     }

@@ -131,6 +131,11 @@ impl Registry {
     }
 
     /// Returns the mailbox and the channel of an open session of this node.
+    /// Returns the address of the mailbox that a session shares with the others of its connection.
+    pub(crate) fn connection_key(&self, session: SessionId) -> Option<usize> {
+        self.channel_of(session).map(|(mailbox, _)| Arc::as_ptr(&mailbox).addr())
+    }
+
     fn channel_of(&self, session: SessionId) -> Option<(Arc<Mailbox>, u16)> {
         if session.node != self.node {
             return None;

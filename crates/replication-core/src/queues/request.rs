@@ -1,5 +1,7 @@
 //! Commands on their way to a group, and who gets their answers.
 
+use std::sync::{Arc, OnceLock};
+
 use queue::Command;
 use types::{Blob, GroupId, QueueId, SessionId};
 
@@ -27,6 +29,10 @@ pub(crate) struct Origin {
     pub has_delays: bool,
     /// Counts only if it has nothing but acks and credit.
     pub ack_order: AckOrder,
+    /// If a larger request was divided: whether the step before this one was applied, once it is answered.
+    pub previous_step: Option<Arc<OnceLock<bool>>>,
+    /// The [connection](Sessions::connection_key) of its session. Only set if it may have to wait.
+    pub connection: Option<usize>,
 }
 
 /// Gets the answers to a request, once. No lock may be held then.
@@ -47,6 +53,8 @@ impl Request {
                 may_wait: false,
                 has_delays: false,
                 ack_order: AckOrder::default(),
+                previous_step: None,
+                connection: None,
             },
             commands,
             blob: Blob::default(),
@@ -70,6 +78,21 @@ impl Request {
             }
         }
         queues
+    }
+
+    /// Returns whether the step before it has yet to be answered.
+    pub(crate) fn awaits_step(&self) -> bool {
+        self.origin.previous_step.as_ref().is_some_and(|was_applied| was_applied.get().is_none())
+    }
+
+    /// Returns whether the group has applied the step before it.
+    pub(crate) fn follows_applied_step(&self) -> bool {
+        self.origin.previous_step.as_ref().is_some_and(|was_applied| was_applied.get() == Some(&true))
+    }
+
+    /// Returns its connection and address.
+    pub(crate) fn lane(&self) -> Option<(usize, GroupId)> {
+        Some((self.origin.connection?, self.origin.address))
     }
 
     /// Has the answers go to the session.

@@ -1,11 +1,12 @@
 //! Sends each command to the group that has its queue now, so that sessions need not know of moves (ADR 0061).
 //!
-//! A request waits while one of its queues is being handed over, while one of its groups changes its epoch, and while the
-//! disks have no [`Allowance`] for its messages. Later requests of its session to the same address wait behind it.
+//! A request waits while one of its queues is being handed over, while one of its groups changes its epoch, while the disks
+//! have no [`Allowance`] for its messages, and between its [`steps`]. Later requests of its session to the same address wait behind it.
 
 mod holdings;
 mod places;
 mod split;
+mod steps;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -61,6 +62,9 @@ struct State {
     waiting: VecDeque<(Request, u32)>,
     /// The sessions and addresses of those.
     blocked: BTreeSet<(SessionId, GroupId)>,
+    /// The connections and addresses of the steps among them. A client may go on with another channel, or acknowledge there what
+    /// it has published the result of.
+    stepping: BTreeSet<(usize, GroupId)>,
     /// Set if one of them waits for the allowance.
     lacks_allowance: bool,
 }
@@ -68,6 +72,19 @@ struct State {
 impl State {
     fn is_idle(&self) -> bool {
         self.places.is_settled() && self.waiting.is_empty()
+    }
+
+    fn take_waiting(&mut self) -> VecDeque<(Request, u32)> {
+        self.blocked.clear();
+        self.stepping.clear();
+        std::mem::take(&mut self.waiting)
+    }
+
+    fn must_wait(&self, request: &Request) -> bool {
+        self.blocked.contains(&(request.origin.session, request.origin.address))
+            || request.lane().is_some_and(|lane| self.stepping.contains(&lane))
+            || request.awaits_step()
+            || self.places.holds(request)
     }
 }
 
@@ -128,6 +145,11 @@ impl Router {
         self.state.read().is_idle()
     }
 
+    /// Returns the addresses of the requests that wait here.
+    pub fn waiting_for(&self) -> BTreeSet<GroupId> {
+        self.state.read().waiting.iter().map(|(request, _)| request.origin.address).collect()
+    }
+
     /// Returns a receiver that is notified when the moves in the metadata or [`Router::group_of`] may have changed.
     pub fn subscribe(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
@@ -138,7 +160,12 @@ impl Router {
         if address.local_node().is_some() {
             return self.client(address).submit(self.encoding(&commands), session, token, commands, blob);
         }
-        self.accept(Request { blob, ..Request::new(address, session, commands) }.with_token(token));
+        let request = Request { blob, ..Request::new(address, session, commands) }.with_token(token);
+        if steps::is_wide(&request) {
+            steps::of(request, &self.sessions, &self.wake).into_iter().for_each(|step| self.accept(step));
+        } else {
+            self.accept(request);
+        }
     }
 
     /// Submits acks and credit that may wait for the group's next entry.
@@ -193,9 +220,27 @@ impl Router {
     fn retry_allowance(&self, refused: &mut Vec<Waiter>) {
         let mut state = self.state.write();
         if std::mem::take(&mut state.lacks_allowance) {
-            state.blocked.clear();
-            for request in std::mem::take(&mut state.waiting) {
-                self.dispatch_or_wait(&mut state, request, refused);
+            self.retry_waiting(&mut state, refused);
+        }
+    }
+
+    /// Sends the steps whose turn has come, and what has waited behind them.
+    fn continue_steps(&self) {
+        let (mut state, mut refused) = (self.state.write(), Vec::new());
+        self.retry_waiting(&mut state, &mut refused);
+        drop(state);
+        Waiter::fail_all(refused, &*self.sessions);
+    }
+
+    fn retry_waiting(&self, state: &mut State, refused: &mut Vec<Waiter>) {
+        // As long as a group applies their steps, the requests of a connection do not time out.
+        let mut advancing = BTreeSet::new();
+        for (request, ticks) in state.take_waiting() {
+            let (lane, has_advanced) = (request.lane(), request.follows_applied_step());
+            let ticks = if lane.is_some_and(|lane| advancing.contains(&lane)) { 0 } else { ticks };
+            let is_sent = self.dispatch_or_wait(state, (request, ticks), refused);
+            if is_sent && has_advanced {
+                advancing.extend(lane);
             }
         }
     }
@@ -210,17 +255,19 @@ impl Router {
             self.wake.notified().await;
             self.follow_fences();
             self.release();
+            self.continue_steps();
         }
     }
 
     fn accept(&self, mut request: Request) {
         let (mut refused, state) = (Vec::new(), self.state.read());
-        if state.is_idle() && self.is_allowed(&request) {
+        if state.is_idle() && !request.awaits_step() && self.is_allowed(&request) {
             Holdings::follow(&self.holdings, &mut request);
             self.dispatch(&state.places, request, &mut refused);
             drop(state);
         } else {
             drop(state);
+            request.origin.connection = self.sessions.connection_key(request.origin.session);
             let mut state = self.state.write();
             Holdings::follow(&self.holdings, &mut request);
             self.dispatch_or_wait(&mut state, (request, 0), &mut refused);
@@ -228,16 +275,21 @@ impl Router {
         Waiter::fail_all(refused, &*self.sessions);
     }
 
-    fn dispatch_or_wait(&self, state: &mut State, (request, ticks): (Request, u32), refused: &mut Vec<Waiter>) {
-        let key = (request.origin.session, request.origin.address);
-        if !state.blocked.contains(&key) && !state.places.holds(&request) {
+    /// Returns whether the request was sent.
+    fn dispatch_or_wait(&self, state: &mut State, (request, ticks): (Request, u32), refused: &mut Vec<Waiter>) -> bool {
+        if !state.must_wait(&request) {
             if self.is_allowed(&request) {
-                return self.dispatch(&state.places, request, refused);
+                self.dispatch(&state.places, request, refused);
+                return true;
             }
             state.lacks_allowance = true;
         }
-        state.blocked.insert(key);
+        state.blocked.insert((request.origin.session, request.origin.address));
+        if request.origin.previous_step.is_some() {
+            state.stepping.extend(request.lane());
+        }
         state.waiting.push_back((request, ticks));
+        false
     }
 
     fn dispatch(&self, places: &Places, request: Request, refused: &mut Vec<Waiter>) {
@@ -264,8 +316,7 @@ impl Router {
         };
         let mut holdings: Vec<Holding> =
             resumed.iter().flat_map(|queue| self.holdings.lock().of_queue(*queue)).collect();
-        let waiting = std::mem::take(&mut state.waiting);
-        state.blocked.clear();
+        let waiting = state.take_waiting();
         // What a group has refused was submitted before all that waits for the same queues.
         let unsent: Vec<_> = taken_back.into_iter().map(|request| (request, 0)).chain(waiting).collect();
         // A session that was ended must hear of it before its next acks are reported as committed.

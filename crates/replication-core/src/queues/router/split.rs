@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The answers to a request so far.
-struct Join {
+pub(super) struct Join {
     replies: ChunkReplies,
     parts_left: usize,
     waiter: Option<Waiter>,
@@ -62,16 +62,12 @@ pub(super) fn by_group(request: Request, places: &Places, sessions: &Arc<dyn Ses
     if parts.is_empty() {
         parts.entry(address).or_default();
     }
-    let join = Arc::new(Mutex::new(Join { replies: ChunkReplies::Applied(answers), parts_left: parts.len(), waiter }));
+    let join = Join::new(answers, parts.len(), waiter);
     let requests = parts.into_iter().map(|(group, (positions, commands))| {
         let (join, sessions) = (Arc::clone(&join), Arc::clone(sessions));
         let mut part = Request { blob: needed(&blob, &commands), ..Request::new(address, session, commands) };
         part.origin.closes.extend(closes.iter().filter(|queue| group_of(**queue) == group));
-        let on_replies = move |replies| {
-            let whole = join.lock().add(&positions, replies);
-            whole.into_iter().for_each(|(waiter, replies)| waiter.answer(&*sessions, replies));
-        };
-        (group, part.with_callback(on_replies))
+        (group, part.with_callback(move |replies| Join::answer(&join, &positions, replies, &*sessions)))
     });
     requests.collect()
 }
@@ -96,7 +92,7 @@ fn split_step(step: TransactionStep, group_of: impl Fn(QueueId) -> GroupId) -> O
 }
 
 /// Returns the blob without the records that the commands do not name.
-fn needed(blob: &Blob, commands: &[Command]) -> Blob {
+pub(super) fn needed(blob: &Blob, commands: &[Command]) -> Blob {
     let mut slots = Vec::new();
     for command in commands {
         match command {
@@ -119,6 +115,19 @@ fn needed(blob: &Blob, commands: &[Command]) -> Blob {
 }
 
 impl Join {
+    /// Begins with an answer for each command, into which those of the parts are merged.
+    pub(super) fn new(answers: Vec<Answer>, parts: usize, waiter: Option<Waiter>) -> Arc<Mutex<Self>> {
+        Arc::new(Mutex::new(Join { replies: ChunkReplies::Applied(answers), parts_left: parts, waiter }))
+    }
+
+    /// Takes the answers of one part, and tells the waiter after the last.
+    pub(super) fn answer(this: &Mutex<Self>, positions: &[usize], replies: ChunkReplies, sessions: &dyn Sessions) {
+        let whole = this.lock().add(positions, replies);
+        if let Some((waiter, replies)) = whole {
+            waiter.answer(sessions, replies);
+        }
+    }
+
     /// Adds the answers to the commands at these positions. Returns all answers after the last part.
     fn add(&mut self, positions: &[usize], replies: ChunkReplies) -> Option<(Waiter, ChunkReplies)> {
         match (&mut self.replies, replies) {

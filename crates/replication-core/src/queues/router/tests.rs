@@ -47,6 +47,9 @@ impl Sessions for Ends {
         self.lost.lock().push(address);
         self.ended.lock().extend(sessions);
     }
+    fn connection_key(&self, session: SessionId) -> Option<usize> {
+        usize::try_from(session.serial / 10).ok()
+    }
     fn deliver(&self, _: SessionDelivery) {}
     fn dead_letters(&self, _: GroupId, _: DeadLetterBatch) {}
     fn queues_ended(&self, _: GroupId, _: Vec<QueueEnded>) {}
@@ -122,6 +125,7 @@ impl World {
         loop {
             self.router.follow_fences();
             self.router.release();
+            self.router.continue_steps();
             let Some((group, Submission { chunk, blob, .. })) = self.ends.sent.lock().pop_front() else { return };
             let answer = self.apply(group, proto::chunk::decode(chunk).unwrap());
             if matches!(answer.result, AnswerResult::Applied(_)) {
@@ -304,4 +308,68 @@ fn a_fence_spares_the_sessions_whose_queue_has_left_the_group() {
     world.router.submit(FROM, other, 0, vec![Command::Tick], Blob::default());
     world.run();
     assert_eq!((&*world.ends.ended.lock(), world.ends.lost.lock().len()), (&vec![other], 1));
+}
+
+/// Submits one message for both queues and 10,000 that do not exist, between two other commands.
+fn publish_wide(world: &World, token: u64, record: &[u8]) {
+    let mut blob = BlobBuilder::default();
+    let first_slot = blob.push_record(record);
+    let queues = (MOVING.0..=10_002).rev().map(QueueId);
+    let runs = queues.map(|queue| EnqueueRun { queue, first_slot, count: 1, ..EnqueueRun::default() }).collect();
+    let enqueue = Command::Enqueue(Enqueue { runs, ..Enqueue::default() });
+    let commands = vec![Command::Inspect { queue: STAYING }, enqueue, Command::Inspect { queue: STAYING }];
+    world.router.submit(FROM, SESSION, token, commands, blob.finish());
+}
+
+#[test]
+fn a_message_to_very_many_queues_goes_in_steps_that_only_other_connections_overtake() {
+    let mut world = World::new();
+    publish_wide(&world, 1, b"w");
+    world.publish(SESSION, 2, &[(MOVING, b'a')]);
+    world.publish(SessionId { serial: 8, ..SESSION }, 3, &[(MOVING, b'b')]);
+    world.publish(SessionId { serial: 10, ..SESSION }, 4, &[(MOVING, b'o')]);
+    assert_eq!(world.router.waiting_for(), [FROM].into());
+    world.run();
+    assert_eq!(world.records[&FROM], b"wowwab");
+    let depth = |messages| Answer::Reply(Reply::Depth { messages, consumers: 0 });
+    let missing = Reply::NotTaken { rejected: Vec::new(), missing: vec![SlotRange { first: 0, count: 1 }] };
+    assert_eq!(world.ends.replies.lock()[&1], ChunkReplies::Applied(vec![depth(0), Answer::Reply(missing), depth(1)]));
+    assert!(world.router.is_idle());
+}
+
+#[test]
+fn a_large_message_to_very_many_queues_is_not_stored_for_each_step() {
+    let mut world = World::new();
+    let record = vec![0; 9 * 1024 * 1024];
+    publish_wide(&world, 1, &record);
+    world.run();
+    assert_eq!(world.records[&FROM].len(), record.len());
+}
+
+#[test]
+fn the_steps_for_a_silent_group_fail_together_and_hold_up_no_later_request() {
+    let mut world = World::new();
+    publish_wide(&world, 1, b"w");
+    world.tell(FROM, vec![Command::CloseSession]);
+    (0..=TICKS_MAX + 1).for_each(|_| world.router.tick());
+    assert_eq!(world.ends.replies.lock()[&1], ChunkReplies::Unavailable);
+    world.run();
+    assert!(world.router.is_idle());
+    world.publish(SESSION, 2, &[(MOVING, b'a')]);
+    world.run();
+    assert_eq!(world.ends.replies.lock()[&2], ChunkReplies::Applied(vec![Answer::Reply(Reply::Done)]));
+}
+
+#[test]
+fn steps_do_not_time_out_while_a_slow_group_answers() {
+    let mut world = World::new();
+    publish_wide(&world, 1, b"w");
+    for _ in 0..3 {
+        (0..TICKS_MAX).for_each(|_| world.router.tick());
+        let (group, Submission { chunk, .. }) = world.ends.sent.lock().pop_front().unwrap();
+        let answer = world.apply(group, proto::chunk::decode(chunk).unwrap());
+        world.router.client(group).answered(vec![answer]);
+        world.router.continue_steps();
+    }
+    assert!(matches!(world.ends.replies.lock()[&1], ChunkReplies::Applied(_)));
 }
