@@ -53,6 +53,7 @@ pub struct StateMachine<M> {
     leading: Option<u64>,
     lease: Arc<Lease>,
     witness: Option<Arc<dyn Witness>>,
+    rest: rest::Rest,
     guard: Guard,
 }
 
@@ -101,6 +102,7 @@ impl<M: Machine> StateMachine<M> {
             leading: None,
             lease: Arc::default(),
             witness,
+            rest: rest::Rest::default(),
             guard: Guard::default(),
         };
         if let Some(checkpoint) = this.store.read_checkpoint(group).map_err(io::Error::other)? {
@@ -209,14 +211,21 @@ impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
     {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            rest::before_entry().await;
+            let is_small = matches!(&entry.payload, EntryPayload::Normal(batch) if rest::is_small_publish(batch));
+            if !is_small {
+                self.rest.wait(|| self.log.last_log_id() > Some(entry.log_id)).await;
+            }
             self.held_back(|machine| machine.congested().or_else(|| machine.being_encoded())).await;
             let taken = self.apply_in_steps(entry.log_id, &entry.payload).await;
             if let Some(responder) = responder {
                 responder.send(());
             }
-            rest::after_entry(taken).await;
-            if self.machine.lock().is_time_to_yield() {
+            let was_long = self.rest.after_entry(taken);
+            if was_long && is_small {
+                // The next one may be of the same kind.
+                self.rest.wait(|| true).await;
+            }
+            if self.machine.lock().is_time_to_yield() || was_long {
                 tokio::task::yield_now().await;
             }
         }
