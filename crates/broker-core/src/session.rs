@@ -20,6 +20,7 @@ mod describe;
 mod endpoint;
 mod firehose;
 mod flow;
+mod leaving;
 mod look_up;
 mod mail;
 mod order;

@@ -63,7 +63,7 @@ impl Session {
 }
 
 impl Connection {
-    /// Lets all sessions execute the held requests that may pass now.
+    /// Lets all sessions execute the held requests that may pass now, and those that drain continue.
     pub(super) fn release_held(&mut self, protocol: &mut impl Protocol) {
         if self.shared.client.is_long_gone() {
             for session in self.channels.values_mut().chain(&mut self.lingering) {
@@ -71,7 +71,7 @@ impl Connection {
             }
         }
         let sessions = self.channels.values_mut().chain(&mut self.lingering);
-        for session in sessions.filter(|session| !session.gate.is_empty()) {
+        for session in sessions.filter(|session| !session.gate.is_empty() || session.endpoint.is_draining) {
             session.touch(&mut self.shared.touched);
             let cx = &mut Context::new(&mut self.shared, protocol);
             session.release(cx);

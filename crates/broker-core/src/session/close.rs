@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use queue::Command;
+use types::GroupId;
 
 use super::{
     Connection, Protocol,
@@ -30,7 +31,8 @@ impl Session {
         }
         let may_return = |chunk: &PendingChunk| chunk.mandatory().next().is_some() && !chunk.has_confirms();
         let missing = self.publishing.missing_queues.values().map(|missing| &missing.chunk);
-        if !self.endpoint.pending.values().chain(missing).any(|chunk| may_return(chunk)) {
+        let owes_return = self.endpoint.pending.values().chain(missing).any(|chunk| may_return(chunk));
+        if !owes_return && self.leave_in_steps(cx.shared) {
             cx.protocol.drained(self.endpoint.number);
         }
     }
@@ -71,12 +73,17 @@ impl Session {
     }
 
     fn leave_groups(&mut self, shared: &mut Shared) {
-        self.consuming.end_all(shared, &mut self.endpoint);
+        self.consuming.end_where(shared, &mut self.endpoint, |_| true);
         self.leave_state_queue(shared);
         for group in std::mem::take(&mut self.endpoint.holding) {
-            self.endpoint.excuse(shared, group);
-            self.endpoint.chunk(shared, group).push(Command::CloseSession);
+            self.close_in(shared, group);
         }
+    }
+
+    /// Ends the session in one group, whose consumers have ended.
+    pub(super) fn close_in(&mut self, shared: &mut Shared, group: GroupId) {
+        self.endpoint.excuse(shared, group);
+        self.endpoint.chunk(shared, group).push(Command::CloseSession);
     }
 
     /// Submits what was gathered.

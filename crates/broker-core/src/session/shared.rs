@@ -2,7 +2,7 @@
 
 use routing::Routes;
 
-use super::{Protocol, flow::Flow, recheck::Recheck, selection::Selection, time_slices::TimeSlices};
+use super::{Protocol, flow::Flow, leaving::Leaving, recheck::Recheck, selection::Selection, time_slices::TimeSlices};
 use crate::{Charge, Holding, client::Client};
 
 /// Output beyond which deliveries wait in the session. Enough to fill a socket's buffer more than once. Unit: bytes.
@@ -39,6 +39,8 @@ pub(crate) struct Shared {
     pub(super) recheck: Recheck,
     /// The cost of the current batch, and which sessions wait for room.
     pub(super) flow: Flow,
+    /// How many consumers its closing sessions have just ended.
+    pub(super) leaving: Leaving,
 }
 
 /// Everything that a session acts on, beside itself.
@@ -91,6 +93,7 @@ impl Shared {
             selection: None,
             recheck: Recheck::default(),
             flow: Flow::default(),
+            leaving: Leaving::default(),
         }
     }
 

@@ -161,3 +161,43 @@ async fn a_draining_channel_gets_no_deliveries() {
     Closes::Channel.expect_ok(&mut client).await;
     assert_eq!(other.declare("q").await.message_count, 1);
 }
+
+/// Gives each of three channels as many consumers as a connection ends in one step.
+async fn consume_much(client: &mut Client) {
+    client.declare("q").await;
+    for channel in 1..=3 {
+        if channel > 1 {
+            client.open_channel(channel).await;
+        }
+        for number in 0..1000 {
+            client.send(channel, consume("q", &number.to_string()));
+            client.expect::<basic::ConsumeOk>().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn very_many_consumers_end_in_steps_and_before_the_close_is_answered() {
+    let (_fake, broker) = Fake::start();
+    let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    consume_much(&mut client).await;
+    Closes::Connection.send(&mut client);
+    assert_eq!(other.declare("q").await.consumer_count, 2000);
+    Closes::Connection.expect_ok(&mut client).await;
+    assert_eq!(other.declare("q").await.consumer_count, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn very_many_consumers_of_a_lost_client_end_in_steps_and_lose_no_message() {
+    let (_fake, broker) = Fake::start();
+    let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    consume_much(&mut client).await;
+    client.hang_up();
+    other.publish("", "q", "m");
+    assert_eq!(other.declare("q").await.consumer_count, 2000);
+    while !client.handler.is_finished() {
+        client.mail().await;
+    }
+    let declared = other.declare("q").await;
+    assert_eq!((declared.consumer_count, declared.message_count), (0, 1));
+}

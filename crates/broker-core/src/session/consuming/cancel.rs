@@ -121,14 +121,21 @@ impl Consuming {
         self.give_back_waiting(cx.shared, endpoint, number, &consumer);
     }
 
-    /// Ends all consumers of a channel whose client is gone.
-    pub(crate) fn end_all(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
-        let numbers: Vec<u32> = self.consumers.iter().map(|(number, _)| number).collect();
-        for number in numbers {
+    /// Ends consumers of a channel that closes, and returns their number.
+    pub(crate) fn end_where(
+        &mut self,
+        shared: &mut Shared,
+        endpoint: &mut Endpoint,
+        is_meant: impl Fn(&Consumer) -> bool,
+    ) -> usize {
+        let meant = self.consumers.iter().filter(|(_, consumer)| is_meant(consumer));
+        let numbers: Vec<u32> = meant.map(|(number, _)| number).collect();
+        for &number in &numbers {
             if let Some(consumer) = self.forget_consumer(shared, endpoint, number) {
                 self.give_back_waiting(shared, endpoint, number, &consumer);
             }
         }
+        numbers.len()
     }
 
     /// Removes a consumer, and returns it: what it was not sent is still to be given back.

@@ -70,7 +70,7 @@ impl Session {
     /// Returns whether a closed session may end. Neither its will nor the next connection of its client id may overtake its last
     /// publishes, which can go to other groups.
     pub(crate) fn may_end(&mut self, shared: &mut Shared) -> bool {
-        if !self.is_idle() {
+        if !self.is_idle() || !self.leave_in_steps(shared) {
             return false;
         }
         if self.state_queue.is_none() || self.endpoint.has_failed {
