@@ -59,9 +59,9 @@ pub(crate) use self::{
 };
 use crate::{Security, config::Config, listing::Client, metrics};
 
-/// Declarations of all clients of a node that are ahead of their turns. The metadata group does so many in a fraction
-/// of a second: a client that has just one to make does not wait longer.
-const DECLARATIONS_AHEAD_MAX: usize = 2048;
+/// Declarations of all clients of a node that are ahead of their turns. Each is a task, and other clients wait behind all of
+/// them at each step of a request.
+const DECLARATIONS_AHEAD_MAX: usize = 512;
 
 /// The services of one node.
 pub(crate) struct Services {

@@ -16,7 +16,7 @@ use crate::{
 /// The most that a channel has under way.
 const OPERATIONS_MAX: usize = 128;
 /// The most that may be ahead of their turns on a node.
-const AHEAD_MAX: usize = 2048;
+const AHEAD_MAX: usize = 512;
 
 pub(crate) fn declare(name: &str) -> queue::Declare {
     queue::Declare { queue: short(name), durable: true, ..queue::Declare::default() }
