@@ -3,7 +3,8 @@
 //! A connection counts for itself and adds its counts here once per batch.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
+    ops::Bound,
     sync::atomic::{AtomicU64, Ordering},
 };
 
@@ -20,6 +21,8 @@ use crate::{
 
 /// Connections that add their counts at the same time seldom wait for each other.
 const SHARDS: usize = 16;
+/// A report copies the counts of this many queues at a time. Connections wait for the lock meanwhile, with their threads.
+const REPORTED_AT_ONCE: usize = 256;
 
 /// What all connections of a node have done.
 #[derive(Debug, Default)]
@@ -42,7 +45,7 @@ pub(crate) struct Activities {
 struct Shard {
     protocols: ByProtocol<OfProtocol>,
     vhosts: HashMap<ShortStr, InVhost>,
-    queues: HashMap<QueueId, WithQueue>,
+    queues: BTreeMap<QueueId, WithQueue>,
 }
 
 #[derive(Debug, Default)]
@@ -258,11 +261,11 @@ impl Activities {
     pub(crate) fn report(&self, machine: &Machine) -> Report {
         let mut report = Report { churn: self.churn(), ..Report::default() };
         for shard in &self.shards {
+            report_queues(shard, machine, &mut report);
             let mut shard = shard.lock();
-            let Shard { protocols, vhosts, queues } = &mut *shard;
+            let Shard { protocols, vhosts, .. } = &mut *shard;
             protocols.values().for_each(|part| report.total.merge(&part.total));
             vhosts.retain(|vhost, _| machine.vhost(vhost.as_bytes()).is_some());
-            queues.retain(|queue, _| machine.queue_by_id(*queue).is_some());
             for (vhost, in_vhost) in vhosts {
                 report.vhosts.entry(vhost.clone()).or_default().merge(&in_vhost.total);
                 let is_there =
@@ -271,9 +274,6 @@ impl Activities {
                 for (name, counts) in &in_vhost.exchanges {
                     report.exchanges.entry((vhost.clone(), name.clone())).or_default().merge(counts);
                 }
-            }
-            for (queue, there) in queues {
-                report.queues.entry(*queue).or_default().merge(&there.counts);
             }
         }
         report
@@ -289,6 +289,26 @@ impl Activities {
             queues_declared: of(&self.queues_declared),
             queues_created: of(&self.queues_created),
             queues_deleted: of(&self.queues_deleted),
+        }
+    }
+}
+
+/// Adds the counts of a shard's queues to a report, and forgets those of deleted queues.
+fn report_queues(shard: &Mutex<Shard>, machine: &Machine, report: &mut Report) {
+    let mut after = Bound::Unbounded;
+    loop {
+        let guard = shard.lock();
+        let next = guard.queues.range((after, Bound::Unbounded)).take(REPORTED_AT_ONCE);
+        let copied: Vec<(QueueId, Activity)> = next.map(|(queue, there)| (*queue, there.counts)).collect();
+        drop(guard);
+        let Some((last, _)) = copied.last() else { return };
+        after = Bound::Excluded(*last);
+        for (queue, counts) in &copied {
+            if machine.queue_by_id(*queue).is_some() {
+                report.queues.entry(*queue).or_default().merge(counts);
+            } else {
+                shard.lock().queues.remove(queue);
+            }
         }
     }
 }
