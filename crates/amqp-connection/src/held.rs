@@ -7,10 +7,13 @@
 //!
 //! In a transaction what is settled is kept aside until the end: a rollback puts it back in its place.
 
-use std::{collections::VecDeque, mem};
+mod ring;
+
+use std::mem;
 
 use types::QueueId;
 
+use self::ring::Ring;
 use crate::{Origin, SettledList};
 
 /// The client holds no delivery with this tag: the tag was never given, needs no acknowledgement, or is settled
@@ -23,7 +26,7 @@ pub(crate) struct UnknownTag;
 pub(crate) struct Held {
     /// The last tag given.
     last_tag: u64,
-    ring: VecDeque<Place>,
+    ring: Ring<Place>,
     /// Places in the ring that are settled. The first and the last place never are.
     holes: usize,
     /// In a transaction: what was settled in it, in the order in which that happened.
@@ -78,7 +81,7 @@ impl Held {
         self.holes += 1;
         self.trim();
         if self.holes > HOLES_MIN && self.holes > self.len() {
-            self.ring.retain(|place| !place.settled);
+            self.ring = self.ring.take().filter(|place| !place.settled).collect();
             self.holes = 0;
         }
         Ok(settled)
@@ -91,7 +94,7 @@ impl Held {
             tag => self.find(tag).ok_or(UnknownTag)? + 1,
         };
         let mut settled = SettledList::default();
-        for place in self.ring.drain(..count) {
+        for place in (0..count).map_while(|_| self.ring.pop_front()) {
             if place.settled {
                 self.holes -= 1;
                 continue;
@@ -108,7 +111,7 @@ impl Held {
     /// Takes all held deliveries back from the client. No rollback undoes that.
     pub(crate) fn recover(&mut self) -> SettledList {
         let mut settled = SettledList::default();
-        for place in mem::take(&mut self.ring) {
+        for place in self.ring.take() {
             if !place.settled {
                 settled.push(place.origin());
             }
@@ -147,10 +150,10 @@ impl Held {
         if places.is_empty() {
             return;
         }
-        places.extend(self.ring.drain(..).filter(|place| !place.settled));
+        places.extend(self.ring.take().filter(|place| !place.settled));
         // Two or more sorted runs, which the stable sort merges.
         places.sort_by_key(|place| place.tag);
-        self.ring = places.into();
+        self.ring = places.into_iter().collect();
         self.holes = 0;
     }
 
@@ -164,7 +167,7 @@ impl Held {
 
     /// Puts a delivery back if that moves no other. Returns whether it did.
     fn put_back(&mut self, place: Place) -> bool {
-        match self.ring.binary_search_by_key(&place.tag, |there| there.tag) {
+        match self.ring.binary_search_by_key(place.tag, |there| there.tag) {
             Ok(at) => {
                 self.ring[at] = place;
                 self.holes -= 1;
@@ -181,7 +184,7 @@ impl Held {
         let offset = usize::try_from(tag.checked_sub(first)?).ok()?;
         let at = match self.ring.get(offset) {
             Some(place) if place.tag == tag => offset,
-            Some(_) | None => self.ring.binary_search_by_key(&tag, |place| place.tag).ok()?,
+            Some(_) | None => self.ring.binary_search_by_key(tag, |place| place.tag).ok()?,
         };
         (!self.ring[at].settled).then_some(at)
     }
@@ -195,8 +198,8 @@ impl Held {
             self.ring.pop_back();
             self.holes -= 1;
         }
-        if self.ring.is_empty() && self.ring.capacity() > PLACES_KEPT {
-            self.ring = VecDeque::new();
+        if self.ring.front().is_none() && self.ring.capacity() > PLACES_KEPT {
+            self.ring = Ring::default();
         }
     }
 }

@@ -83,10 +83,11 @@ fn one_message_held_for_ever_costs_no_memory_for_the_others() {
 
 #[test]
 fn memory_of_a_burst_is_given_back() {
-    let mut held = holding(100_000);
-    held.settle_up_to(99_999).unwrap();
-    assert!(held.ring.capacity() >= 100_000);
-    held.settle_one(100_000).unwrap();
+    let mut held = holding(120_000);
+    assert!(held.ring.capacity() >= 120_000);
+    held.settle_up_to(119_999).unwrap();
+    assert!(held.ring.capacity() < 40_000);
+    held.settle_one(120_000).unwrap();
     assert_eq!(held.ring.capacity(), 0);
 }
 
