@@ -6,6 +6,8 @@ waits, the node's Raft thread may spend 50 ms of CPU time, and no leader may cha
 
 import argparse
 import contextlib
+import multiprocessing
+import os
 import shutil
 import socket
 import sys
@@ -121,38 +123,39 @@ def publisher(port: int, queue: str) -> Callable[[], None]:
     return publish
 
 
-class Probe(threading.Thread):
-    """Repeats a request, and notes the most CPU time that a node's Raft thread has spent while one waited."""
+class Probe:
+    """Repeats a request, and notes the most CPU time that a node's Raft thread has spent while one waited.
+
+    It is a process of its own. As a thread it would wait for the interpreter's lock, and count that against the node.
+    """
 
     def __init__(self, pid: int, request: Callable[[], None]) -> None:
-        super().__init__(daemon=True)
-        self.clock = next(filter(is_raft, Path(f"/proc/{pid}/task").iterdir())) / "schedstat"
-        self.request, self.longest_ms, self.answers = request, 0.0, 0
-        self.error: Exception | None = None
-        self.start()
+        self.clock = os.open(next(filter(is_raft, Path(f"/proc/{pid}/task").iterdir())) / "schedstat", os.O_RDONLY)
+        context = multiprocessing.get_context("fork")
+        self.longest_ms, self.answers = context.Value("d", 0.0), context.Value("q", 0)
+        self.process = context.Process(target=self.run, args=[request], daemon=True)
+        self.process.start()
 
     def cpu_ms(self) -> float:
-        return int(self.clock.read_text().split()[0]) / 1e6
+        return int(os.pread(self.clock, 100, 0).split()[0]) / 1e6
 
-    def run(self) -> None:
-        try:
-            while True:
-                before = self.cpu_ms()
-                self.request()
-                self.longest_ms = max(self.longest_ms, self.cpu_ms() - before)
-                self.answers += 1
-                time.sleep(0.005)
-        except (OSError, AttributeError) as error:
-            # Each probe ends so when the cluster is killed.
-            self.error = error
+    def run(self, request: Callable[[], None]) -> None:
+        while True:
+            before = self.cpu_ms()
+            request()
+            spent_ms = self.cpu_ms() - before
+            with self.longest_ms.get_lock():
+                self.longest_ms.value = max(self.longest_ms.value, spent_ms)
+            self.answers.value += 1
+            time.sleep(0.005)
 
     def take(self) -> float:
-        wanted = self.answers + 2
-        until(lambda: self.error or self.answers >= wanted, "the probe's answer")
-        if self.error:
-            raise self.error
-        longest_ms, self.longest_ms = self.longest_ms, 0.0
-        return longest_ms
+        wanted = self.answers.value + 2
+        until(lambda: not self.process.is_alive() or self.answers.value >= wanted, "the probe's answer")
+        assert self.process.is_alive(), "a probe has lost its connection"
+        with self.longest_ms.get_lock():
+            longest_ms, self.longest_ms.value = self.longest_ms.value, 0.0
+        return float(longest_ms)
 
 
 class Size:
@@ -252,16 +255,14 @@ class Size:
             api("DELETE", "policies/big/all")
         with self.operation("list queues and bindings, and export the definitions"):
             for path in "overview", "queues?page=1&sort=messages", "bindings/big", "definitions":
-                # Parsing the answer would stop the probes, which are threads of this process.
                 assert self.cluster.fetch("GET", path)[0] == 200
-        with self.operation("a message to all queues"):
+        with self.operation("five messages to all queues"):
             Client(self.cluster.amqp, "big").call(spec.Exchange.Declare(0, "all", "fanout"))
             self.bind("q{}", "all", self.queues)
-            api(
-                "POST",
-                "exchanges/big/all/publish",
-                {"routing_key": "", "payload": "x", "payload_encoding": "string", "properties": {}},
-            )
+            body = {"routing_key": "", "payload": "x", "payload_encoding": "string", "properties": {}}
+            for _ in range(5):
+                api("POST", "exchanges/big/all/publish", body)
+                time.sleep(1)
         with self.operation("a backup"):
             done = self.cluster.ctl("backup", "create", self.cluster.folder / "backup")
             assert done.returncode == 0, done.stderr
@@ -403,6 +404,8 @@ def main() -> int:
         for part in arguments.parts:
             getattr(size, part)()
     finally:
+        for probe in size.pings + size.confirms:
+            probe.process.kill()
         size.cluster.kill()
     return 1 if size.failures else 0
 
