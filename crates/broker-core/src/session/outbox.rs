@@ -18,8 +18,8 @@ use crate::message::{batch::body_size, ranges, route::RoutePart, runs::OpenRuns}
 /// How many of the latest commands are searched for one that an acknowledgement can join. Without a limit, a batch of
 /// acknowledgements for many consumers would cost the square of their number.
 const JOIN_DISTANCE_MAX: usize = 64;
-/// What a deduplication key weighs in flight beside its cost. Among millions of keys each lookup takes microseconds, and other
-/// clients of the group wait behind all that is in flight. Unit: bytes.
+/// Flow control adds this to the cost of each deduplication key. A lookup among millions of keys takes microseconds, and the
+/// group's other clients wait behind all messages in flight. Unit: bytes.
 const KEY_BYTES: usize = 1280;
 
 /// The chunks in the making of one channel.

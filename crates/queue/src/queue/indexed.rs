@@ -10,7 +10,7 @@ use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Se
 
 /// The most labels that are dropped one by one. If more messages die at once, the others are labelled anew, which goes in steps.
 const FORGOTTEN_MAX: u64 = 16_384;
-/// What a delivery from the index takes of an entry's budget, which then allows about 500.
+/// The cost of one delivery from the index. An entry's work budget allows about 500 deliveries.
 const DELIVERY_WORK: u64 = 96;
 /// Each match key gets this many more when the entry has no budget left, so that no consumer waits for another's backlog.
 const DELIVERIES_MIN: u64 = 16;

@@ -1,7 +1,7 @@
 //! Sends each command to the group that has its queue now, so that sessions need not know of moves (ADR 0061).
 //!
 //! A request waits while one of its queues is being handed over, while one of its groups changes its epoch, while the disks
-//! have no [`Allowance`] for its messages, and between its [`steps`]. Later requests of its session to the same address wait behind it.
+//! have no [`Allowance`] for its messages, and between its steps. Later requests of its session to the same address wait behind it.
 
 mod holdings;
 mod places;

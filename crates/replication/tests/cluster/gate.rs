@@ -20,7 +20,7 @@ pub(crate) struct Gate {
     store: SimStore,
     /// What waits while the disk hangs.
     held: Mutex<Option<Vec<Held>>>,
-    /// What waits while only barriers hang.
+    /// The completions of the barriers that hang; `None` while barriers complete.
     barriers: Mutex<Option<Vec<Completion>>>,
     full: AtomicBool,
     has_no_room: AtomicBool,
