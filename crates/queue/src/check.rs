@@ -33,7 +33,7 @@ impl Machine {
     /// Checks all invariants of [`Machine::check`] but the deadlines and the live counts.
     pub(crate) fn check_queues(&self) -> Result<(), String> {
         let mut sessions = Sessions::default();
-        for (id, queue) in &self.queues {
+        for (id, queue) in self.queues.iter() {
             check_queue(queue).map_err(|problem| format!("queue {id}: {problem}"))?;
             for session in queue.sessions() {
                 sessions.insert(session, *id);

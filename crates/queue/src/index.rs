@@ -35,6 +35,8 @@ mod table;
 
 use std::collections::BTreeMap;
 
+use stream::BlockMap;
+
 pub use self::command::{Label, LabelJob, LabelRound, Labels, Scan, Selector};
 pub(crate) use self::{columns::Column, group_backlog::GroupBacklog, matcher::Subscriber};
 use self::{
@@ -42,7 +44,7 @@ use self::{
     matcher::Matcher,
     table::{Row, Table},
 };
-use crate::{Grouping, block_map::BlockMap, held::Taken, lanes::Lanes, number};
+use crate::{Grouping, held::Taken, lanes::Lanes, number};
 pub use columns::COLUMNS_MAX;
 
 /// The match key that every message has, and that a consumer without a selector wants.
@@ -69,9 +71,9 @@ pub(crate) struct DeliveryIndex {
     /// Their match keys, without [`MATCH_ALL`].
     pub(crate) match_keys: Table<MessageKey, 2>,
     /// The labelled messages that are not ready, by position.
-    pub(crate) not_ready: BlockMap<NotReady>,
+    pub(crate) not_ready: BlockMap<u64, NotReady>,
     /// By the hash of an ordered group, or else by an id that combines a group and a match key.
-    pub(crate) group_backlogs: BlockMap<GroupBacklog>,
+    pub(crate) group_backlogs: BlockMap<u64, GroupBacklog>,
     pub(crate) columns: BTreeMap<u8, Column>,
     /// The attached consumers, by their [`order`](crate::consumers::Consumer::order).
     pub(crate) subscribers: BTreeMap<u64, Subscriber>,
@@ -214,7 +216,7 @@ impl DeliveryIndex {
     /// Notes that a consumer has given a message back. It blocks its ordered group until it is ready again.
     /// There is nothing to do for a message without labels or without an owner.
     pub(crate) fn note_returned(&mut self, position: u64) {
-        if let Some(state) = self.not_ready.get_mut(position)
+        if let Some(state) = self.not_ready.get_mut(&position)
             && std::mem::take(&mut state.is_owned)
             && let Some(labelled) = self.labelled(position)
         {
@@ -229,7 +231,8 @@ impl DeliveryIndex {
         // It has no labels if it was withheld, or was taken before this index had labelled it.
         let Some(mut labelled) = self.labelled(message.position) else { return false };
         // A scan covers only ready messages, so this one may lack the match keys of a new column.
-        if self.is_scanning() || self.not_ready.get(labelled.position).is_none_or(|state| state.version != self.version)
+        if self.is_scanning()
+            || self.not_ready.get(&labelled.position).is_none_or(|state| state.version != self.version)
         {
             return false;
         }
@@ -238,7 +241,7 @@ impl DeliveryIndex {
             labelled.is_declined = is_declined;
             self.labelled.insert(labelled);
         }
-        self.not_ready.remove(labelled.position);
+        self.not_ready.remove(&labelled.position);
         self.ready.insert(message);
         self.schedule(labelled);
         true
@@ -248,7 +251,7 @@ impl DeliveryIndex {
     pub(crate) fn forget(&mut self, position: u64) {
         // The queue calls this for unlabelled messages too.
         let Some(labelled) = self.labelled.remove_with_first(position) else { return };
-        match self.not_ready.remove(position) {
+        match self.not_ready.remove(&position) {
             Some(NotReady { is_owned: true, .. }) => {
                 self.release(labelled.group);
             }
@@ -285,8 +288,8 @@ impl DeliveryIndex {
 }
 
 /// Returns whether `not_ready` has a position. Most that are asked for lie beyond its last, which takes no search.
-fn is_not_ready(not_ready: &BlockMap<NotReady>, position: u64) -> bool {
-    not_ready.last_key().is_some_and(|last| position <= last) && not_ready.get(position).is_some()
+fn is_not_ready(not_ready: &BlockMap<u64, NotReady>, position: u64) -> bool {
+    not_ready.last_key().is_some_and(|last| position <= last) && not_ready.get(&position).is_some()
 }
 
 /// Returns a number that is lower for a higher priority, and then for a lower position or turn.

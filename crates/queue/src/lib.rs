@@ -11,7 +11,6 @@
 //! The machine also hosts the group's streams, which are a [`stream::Machine`].
 
 mod backlog;
-mod block_map;
 mod check;
 mod command;
 mod commands;

@@ -4,7 +4,9 @@
 //! while a block with few live entries is a short list. The entry that is being applied is counted apart:
 //! its messages may die while others of it are still coming, and it must be reported dead once, at its end.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
+
+use stream::BlockMap;
 
 use crate::Reference;
 
@@ -14,7 +16,7 @@ const BLOCK_ENTRIES: u64 = 128;
 /// The number of references to each log entry.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LiveCounts {
-    blocks: BTreeMap<u64, Block>,
+    blocks: BlockMap<u64, Block>,
     open: Option<OpenEntry>,
     messages: u64,
     entries: u64,
@@ -194,7 +196,10 @@ impl LiveCounts {
     /// Changes an entry's count to what `count` makes of it, which must not be zero.
     fn set(&mut self, index: u64, count: impl FnOnce(u32) -> u32) {
         let (number, at) = place(index);
-        let block = self.blocks.entry(number).or_insert(Block::EMPTY);
+        if !self.blocks.contains_key(&number) {
+            self.blocks.insert(number, Block::EMPTY);
+        }
+        let block = self.blocks.get_mut(&number).expect("it was just inserted");
         let before = block.get(at);
         self.entries += u64::from(before == 0);
         block.set(at, count(before));

@@ -15,6 +15,7 @@ use std::{
 };
 
 use capabilities::{Capability, DataFormat};
+use stream::BlockMap;
 use types::{NodeId, QueueId, SessionId, Timestamp};
 
 use crate::{
@@ -57,15 +58,15 @@ pub struct At {
 
 /// The state of all queues and streams of one group. A `QueueId` may also identify a stream.
 ///
-/// It is deterministic: it depends only on the applied entries. Cloning costs about a pointer for each queue, so a
-/// checkpoint is written from a clone while the original keeps applying entries.
+/// It is deterministic: it depends only on the applied entries. A clone shares the queues, so a checkpoint is written
+/// from a clone while the original keeps applying entries.
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
     pub(crate) time: Timestamp,
     pub(crate) entry_time: time::EntryTime,
     /// The lowest log index that the next entry may have.
     pub(crate) next_index: u64,
-    pub(crate) queues: BTreeMap<QueueId, Arc<Queue>>,
+    pub(crate) queues: BlockMap<QueueId, Arc<Queue>>,
     /// Empty until the group adopts data format 3.
     pub(crate) streams: stream::Machine,
     pub(crate) format: DataFormat,

@@ -167,7 +167,7 @@ fn owned_groups(state: &Queue, held: &[Held<'_>]) -> Vec<OwnedGroup> {
 fn behind_delayed(state: &Queue) -> u64 {
     let Some((index, delayed)) = state.index.as_ref().zip(state.delayed.as_deref()) else { return 0 };
     // Only the backlog of an ordered group without an owner has no match key.
-    let is_blocked = |group: &u64| index.group_backlogs.get(*group).is_some_and(|backlog| backlog.match_key.is_none());
+    let is_blocked = |group: &u64| index.group_backlogs.get(group).is_some_and(|backlog| backlog.match_key.is_none());
     let labelled = delayed.iter().take(EXAMINED_MAX).filter_map(|(_, message, _)| index.labelled(message.position));
     let mut delayed_by_group = BTreeMap::<u64, usize>::new();
     for group in labelled.map(|message| message.group).filter(is_blocked) {

@@ -79,7 +79,7 @@ impl Machine {
 
     /// Does as [`Machine::for_each_reference`], with the id of the queue or stream. It leaves out a queue that is moving.
     pub fn for_each_reference_by_queue(&self, mut on_reference: impl FnMut(QueueId, Reference)) {
-        for (id, queue) in &self.queues {
+        for (id, queue) in self.queues.iter() {
             queue.for_each_reference(|reference| on_reference(*id, reference));
         }
         for ((id, _), part) in &self.parts {
@@ -98,7 +98,7 @@ impl Machine {
     /// Calls `on_run` with the queue, the log index and the count of the messages that
     /// [`Command::WithholdEntries`](crate::Command::WithholdEntries) can take. It walks the whole state.
     pub fn for_each_waiting(&self, mut on_run: impl FnMut(QueueId, u64, u32)) {
-        for (id, queue) in &self.queues {
+        for (id, queue) in self.queues.iter() {
             queue.for_each_waiting(|index, count| on_run(*id, index, count));
         }
     }

@@ -7,12 +7,13 @@
 mod block;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, btree_map::OccupiedEntry},
-    ops::Bound,
+    collections::BTreeSet,
+    ops::Bound::{Excluded, Included, Unbounded},
     sync::Arc,
 };
 
 use block::Block;
+use stream::BlockMap;
 
 /// The first two columns of a row. They order the rows, and are unique.
 pub(crate) type Key = (u64, u64);
@@ -28,7 +29,7 @@ const DEADLINE: usize = 2;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rows<const N: usize, const HAS_DEADLINES: bool = false> {
     /// Blocks by a key that is not above that of their first row, and above all of the block before. None is empty.
-    blocks: BTreeMap<Key, Arc<Block<N>>>,
+    blocks: BlockMap<Key, Arc<Block<N>>>,
     /// The [`Block::earliest`] of each block that has one.
     deadlines: BTreeSet<(u64, Key)>,
     len: u64,
@@ -49,12 +50,12 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// The key of the first row.
     pub(crate) fn first_key(&self) -> Option<Key> {
-        self.blocks.first_key_value().map(|(_, block)| block.key(0))
+        self.blocks.first_from(Unbounded).map(|(_, block)| block.key(0))
     }
 
     /// The key of the last row.
     pub(crate) fn last_key(&self) -> Option<Key> {
-        self.blocks.last_key_value().map(|(_, block)| block.key(block.len() - 1))
+        self.blocks.last_to(Unbounded).map(|(_, block)| block.key(block.len() - 1))
     }
 
     /// The earliest deadline, with the least key that has it.
@@ -74,8 +75,8 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// The rows from a key on, ascending.
     pub(crate) fn iter_from_key(&self, key: Key) -> impl Iterator<Item = [u64; N]> + '_ {
-        let start = self.blocks.range(..=key).next_back().map_or(key, |(bound, _)| *bound);
-        self.blocks.range(start..).flat_map(move |(_, block)| block.rows_from(block.count_below(key)))
+        let start = self.blocks.last_to(Included(key)).map_or(key, |(bound, _)| *bound);
+        self.blocks.iter_from(Included(start)).flat_map(move |(_, block)| block.rows_from(block.count_below(key)))
     }
 
     /// The rows whose first column is `first`, ascending.
@@ -97,10 +98,10 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     /// As [`Rows::iter_from`], but without the first `skipped` rows. It passes over whole blocks.
     pub(crate) fn iter_from_nth(&self, first: u64, skipped: u64) -> impl Iterator<Item = [u64; N]> + '_ {
         let key = (first, 0);
-        let start = self.blocks.range(..=key).next_back();
+        let start = self.blocks.last_to(Included(key));
         let before = start.map_or(0, |(_, block)| block.count_below(key));
         let mut left = usize::try_from(skipped).unwrap_or(usize::MAX).saturating_add(before);
-        self.blocks.range(start.map_or(key, |(bound, _)| *bound)..).flat_map(move |(_, block)| {
+        self.blocks.iter_from(Included(start.map_or(key, |(bound, _)| *bound))).flat_map(move |(_, block)| {
             let here = left.min(block.len());
             left -= here;
             block.rows_from(here)
@@ -109,7 +110,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// The row with that key.
     pub(crate) fn get(&self, key: Key) -> Option<[u64; N]> {
-        let (_, block) = self.blocks.range(..=key).next_back()?;
+        let (_, block) = self.blocks.last_to(Included(key))?;
         block.rows_from(block.search(key).ok()?).next()
     }
 
@@ -117,12 +118,10 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     pub(crate) fn insert(&mut self, row: [u64; N]) -> bool {
         let key = (row[0], row[1]);
         let is_last = self.last_key().is_none_or(|last| last < key);
-        let found = if is_last {
-            self.blocks.last_entry().map(OccupiedEntry::into_mut)
-        } else {
+        if !is_last {
             self.lower_first_bound(key);
-            block_of(&mut self.blocks, key).map(|(_, block)| block)
-        };
+        }
+        let found = block_of(&mut self.blocks, key).map(|(_, block)| block);
         // Rows that come in ascending order leave full blocks behind.
         let Some(block) = found.filter(|block| !is_last || block.len() < BLOCK_ROWS) else {
             self.add_block(key, &[row]);
@@ -185,7 +184,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     /// Checks the order, the number of rows and the index of deadlines.
     pub(crate) fn check(&self) -> Result<(), String> {
         let (mut last, mut len, mut listed) = (None, 0, 0);
-        for (bound, block) in &self.blocks {
+        for (bound, block) in self.blocks.iter() {
             let mut keys = (0..block.len()).map(|at| block.key(at));
             let is_bounded = block.len() > 0 && last < Some(*bound) && *bound <= block.key(0);
             if !is_bounded || !keys.all(|key| last.replace(key) < Some(key)) {
@@ -207,18 +206,19 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// Returns the block in which a key belongs, or else the first: its bound, the block, and its number of lower keys.
     fn seek(&self, key: Key) -> Option<(&Key, &Arc<Block<N>>, usize)> {
-        let (bound, block) = self.blocks.range(..=key).next_back().or_else(|| self.blocks.first_key_value())?;
+        let (bound, block) = self.blocks.last_to(Included(key)).or_else(|| self.blocks.first_from(Unbounded))?;
         Some((bound, block, block.count_below(key)))
     }
 
     fn block_after(&self, key: &Key) -> Option<(&Key, &Arc<Block<N>>)> {
-        self.blocks.range((Bound::Excluded(key), Bound::Unbounded)).next()
+        self.blocks.first_from(Excluded(*key))
     }
 
     /// Makes the first block take a key that is below all bounds.
     fn lower_first_bound(&mut self, key: Key) {
-        if self.blocks.first_key_value().is_some_and(|(bound, _)| key < *bound)
-            && let Some((_, first)) = self.blocks.pop_first()
+        if let Some((&bound, _)) = self.blocks.first_from(Unbounded)
+            && key < bound
+            && let Some(first) = self.blocks.remove(&bound)
         {
             self.blocks.insert((0, 0), first);
         }
@@ -236,8 +236,8 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     /// Joins a block of `len` rows with a neighbour that has room, so that few rows do not keep many blocks.
     fn merge(&mut self, bound: Key, len: usize) {
         let has_room = |(_, block): &(&Key, &Arc<Block<N>>)| block.len() + len <= BLOCK_ROWS * 3 / 4;
-        let before = self.blocks.range(..bound).next_back().filter(has_room).map(|(before, _)| (*before, bound));
-        let after = || self.blocks.range(bound..).nth(1).filter(has_room).map(|(after, _)| (bound, *after));
+        let before = self.blocks.last_to(Excluded(bound)).filter(has_room).map(|(before, _)| (*before, bound));
+        let after = || self.block_after(&bound).filter(has_room).map(|(after, _)| (bound, *after));
         let Some((lower, upper)) = before.or_else(after) else { return };
         let mut rows = self.take_block(lower);
         rows.append(&mut self.take_block(upper));
@@ -260,8 +260,9 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 }
 
 /// The block in which a key belongs, with its bound.
-fn block_of<const N: usize>(blocks: &mut BTreeMap<Key, Arc<Block<N>>>, key: Key) -> Option<(Key, &mut Arc<Block<N>>)> {
-    blocks.range_mut(..=key).next_back().map(|(bound, block)| (*bound, block))
+fn block_of<const N: usize>(blocks: &mut BlockMap<Key, Arc<Block<N>>>, key: Key) -> Option<(Key, &mut Arc<Block<N>>)> {
+    let bound = *blocks.last_to(Included(key))?.0;
+    Some((bound, blocks.get_mut(&bound)?))
 }
 
 /// Replaces the earliest deadline of a block, there and in the index.

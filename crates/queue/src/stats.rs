@@ -2,8 +2,6 @@
 
 pub(crate) mod memory;
 
-use std::ops::Bound;
-
 use types::{ConsumerKey, MessageRef, NodeId, QueueId, Timestamp};
 
 use crate::{ConsumerOptions, Machine, QueueConfig};
@@ -194,8 +192,7 @@ impl Machine {
 
     /// The ids of the queues after this one, ascending; `None` for all queues.
     pub fn queues_after(&self, queue: Option<QueueId>) -> impl Iterator<Item = QueueId> + '_ {
-        let from = queue.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut queues = self.queues.range((from, Bound::Unbounded)).map(|(id, _)| *id).peekable();
+        let mut queues = self.queues.keys_after(queue).peekable();
         let mut streams = self.streams.ids_after(queue).peekable();
         std::iter::from_fn(move || {
             let next_stream = streams.peek().copied();

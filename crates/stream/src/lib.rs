@@ -8,6 +8,7 @@
 //! reference counts of log entries, sessions and tombstones. [`Machine::apply`] changes the state, and
 //! [`Machine::query`] and [`Stream::index()`] read it. Everything that data format 2 needs is in [`legacy`].
 
+mod block_map;
 mod command;
 mod consumers;
 mod entries;
@@ -21,6 +22,7 @@ mod query;
 mod snapshot;
 mod state;
 
+pub use block_map::BlockMap;
 pub use command::{Append, Batch, Command, Context, Membership, Messages, References, Refusal, Reply};
 pub use entries::{ENTRIES_MAX, Entry, EntryKind, EntryPage};
 pub use group::{ConsumerGroup, Role};

@@ -1,23 +1,20 @@
 //! The streams of one group, and the dispatch of commands to them.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Bound,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use types::{ConsumerKey, MessageRef, QueueId, SessionId, Timestamp};
 
 use crate::{
-    Append, Batch, Command, Context, EntryKind, InvariantBroken, References, Refusal, Reply, Stream, state::hold,
+    Append, Batch, BlockMap, Command, Context, EntryKind, InvariantBroken, References, Refusal, Reply, Stream,
+    state::hold,
 };
 
 /// The state of all streams of one group.
 ///
-/// It is cheap to clone (about a pointer for each stream), so a checkpoint is taken of a clone while the original goes on.
+/// A clone shares the streams, so a checkpoint is taken of a clone while the original goes on.
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
-    pub(crate) streams: BTreeMap<QueueId, Arc<Stream>>,
+    pub(crate) streams: BlockMap<QueueId, Arc<Stream>>,
     /// The streams whose messages expire, by the time at which the oldest do.
     deadlines: BTreeSet<(Timestamp, QueueId)>,
 }
@@ -106,14 +103,16 @@ impl Machine {
 
     /// Adds the streams of another machine, whose references the host has counted. Their ids must be new here.
     pub fn merge(&mut self, other: Machine) {
-        self.streams.extend(other.streams);
+        for (id, stream) in other.streams.iter() {
+            self.streams.insert(*id, Arc::clone(stream));
+        }
         self.deadlines.extend(other.deadlines);
     }
 
     /// Lets all runs refer to copies of their records, which must be in the same order. `copy_of` gets the first
     /// record of a run and its length.
     pub fn relocate(&mut self, copy_of: &dyn Fn(MessageRef, u32) -> MessageRef) {
-        for stream in self.streams.values_mut().map(Arc::make_mut) {
+        for stream in self.streams.iter_mut().map(|(_, stream)| Arc::make_mut(stream)) {
             stream.index.relocate(copy_of);
         }
     }
@@ -146,7 +145,7 @@ impl Machine {
 
     /// Returns the ids of the streams after this one, ascending; of all streams for `None`.
     pub fn ids_after(&self, id: Option<QueueId>) -> impl Iterator<Item = QueueId> {
-        self.streams.range((id.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)).map(|(id, _)| *id)
+        self.streams.keys_after(id)
     }
 
     /// Checks all invariants. It walks the whole state.

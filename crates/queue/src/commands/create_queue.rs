@@ -1,6 +1,6 @@
 //! `CreateQueue` creates a queue, unless one with its id exists or has ended.
 
-use std::{collections::btree_map::Entry, sync::Arc};
+use std::sync::Arc;
 
 use types::QueueId;
 
@@ -11,8 +11,8 @@ pub(super) fn apply(machine: &mut Machine, id: QueueId, config: &QueueConfig, ou
         return Reply::Refused(Refusal::NoSuchQueue);
     }
     let latest = machine.latest_time();
-    if let Entry::Vacant(place) = machine.queues.entry(id) {
-        place.insert(Arc::new(Queue::new(config.clone(), latest)));
+    if !machine.queues.contains_key(&id) {
+        machine.queues.insert(id, Arc::new(Queue::new(config.clone(), latest)));
     }
     // Registers its deadline; and one that was here may just have come to its end.
     match machine.with_queue(id, out, |_, _| ()) {

@@ -126,7 +126,7 @@ impl DeliveryIndex {
             // The message may have left the queue since the job was made. If it was only taken, the new version has it
             // labelled again when it returns.
             let Some(labelled) = self.labelled(position) else { continue };
-            if values.is_empty() || self.not_ready.get(position).is_some() {
+            if values.is_empty() || self.not_ready.get(&position).is_some() {
                 continue;
             }
             self.unschedule(labelled, false);

@@ -152,13 +152,13 @@ impl DeliveryIndex {
 
     /// Returns the ordered group of a message that the group's owner holds.
     pub(crate) fn owned_group_of(&self, position: u64) -> Option<u64> {
-        self.not_ready.get(position).filter(|state| state.is_owned)?;
+        self.not_ready.get(&position).filter(|state| state.is_owned)?;
         Some(self.labelled(position)?.group)
     }
 
     /// Counts the waiting messages of an ordered group, up to `most`.
     pub(crate) fn waiting_in(&self, group: u64, most: usize) -> usize {
-        let head = self.group_backlogs.get(group).and_then(|backlog| backlog.head);
+        let head = self.group_backlogs.get(&group).and_then(|backlog| backlog.head);
         head.into_iter().chain(self.behind_heads.with_first(group).map(|row| row.message)).take(most).count()
     }
 
@@ -169,7 +169,7 @@ impl DeliveryIndex {
             .map(|competitor| self.groups_owned.get(&owner_key(competitor)).map_or(0, |count| *count));
         // The message is still in the backlog. That is not asserted, because a damaged snapshot can offer a message
         // through the backlog of another group: see the overview of the index.
-        let Some(backlog) = self.group_backlogs.get_mut(group) else { return };
+        let Some(backlog) = self.group_backlogs.get_mut(&group) else { return };
         let owns = self.groups_owned.entry(owner_key(consumer)).or_default();
         *owns += u64::from(backlog.unacked == 0);
         backlog.unacked += 1;
@@ -185,7 +185,7 @@ impl DeliveryIndex {
     /// Undoes [`DeliveryIndex::acquire`].
     pub(super) fn release(&mut self, group: u64) {
         // A backlog with unacknowledged messages is never removed, so it is missing only in the case that `acquire` names.
-        let Some(backlog) = self.group_backlogs.get_mut(group) else { return };
+        let Some(backlog) = self.group_backlogs.get_mut(&group) else { return };
         backlog.unacked -= 1;
         if backlog.unacked > 0 {
             return;
@@ -201,7 +201,7 @@ impl DeliveryIndex {
             }
         }
         if backlog.is_empty() {
-            self.group_backlogs.remove(group);
+            self.group_backlogs.remove(&group);
         } else {
             self.refresh(group);
         }
@@ -232,7 +232,7 @@ impl DeliveryIndex {
         change: impl FnOnce(&mut GroupBacklog, &mut Table<BacklogRow, 4>),
     ) {
         let mut new = GroupBacklog::new(self.next_turn + 1, match_key, false);
-        let known = self.group_backlogs.get_mut(id);
+        let known = self.group_backlogs.get_mut(&id);
         let is_new = known.is_none();
         self.next_turn += u64::from(is_new);
         let backlog = known.unwrap_or(&mut new);
@@ -257,7 +257,7 @@ impl DeliveryIndex {
         };
         let after = backlog.offered();
         if backlog.is_empty() {
-            self.group_backlogs.remove(id);
+            self.group_backlogs.remove(&id);
         } else if is_new {
             self.group_backlogs.insert(id, new);
         }

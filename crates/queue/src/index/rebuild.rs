@@ -14,9 +14,9 @@ impl DeliveryIndex {
         self.group_backlogs.rewrite(|_, old| Some(GroupBacklog::new(old.turn, old.match_key, old.is_draining)));
         // The clone shares the blocks of rows, and lets the loop change the index.
         for labelled in self.labelled.clone().iter() {
-            match self.not_ready.get(labelled.position) {
+            match self.not_ready.get(&labelled.position) {
                 Some(state) if state.is_owned => {
-                    let mut backlog = self.group_backlogs.get(labelled.group).copied().unwrap_or_default();
+                    let mut backlog = self.group_backlogs.get(&labelled.group).copied().unwrap_or_default();
                     backlog.unacked += 1;
                     self.group_backlogs.insert(labelled.group, backlog);
                 }
@@ -53,12 +53,12 @@ impl DeliveryIndex {
         let labelled = std::mem::take(&mut self.labelled);
         let match_keys = std::mem::take(&mut self.match_keys);
         let backlogs = std::mem::take(&mut self.group_backlogs);
-        for (position, _) in self.not_ready.iter() {
+        for (&position, _) in self.not_ready.iter() {
             match_keys.with_first(position).for_each(|row| _ = self.match_keys.insert(row));
             let Some(row) = labelled.with_first(position).next() else { continue };
             self.labelled.insert(row);
             // Only an ordered group has a backlog without ready messages.
-            if let Some(backlog) = backlogs.get(row.group) {
+            if let Some(backlog) = backlogs.get(&row.group) {
                 self.group_backlogs.insert(row.group, *backlog);
             }
         }
@@ -88,8 +88,8 @@ impl DeliveryIndex {
         // Purged messages keep their labels until their step comes.
         let purged: BTreeSet<u64> = queue.purged_messages().map(|message| message.position).collect();
         let positions = self.labelled.iter().map(|row| row.position);
-        let waiting = positions.filter(|at| self.not_ready.get(*at).is_none() && !purged.contains(at));
-        let is_stale = |at: &&u64| self.labelled(**at).is_some() && self.not_ready.get(**at).is_none();
+        let waiting = positions.filter(|at| self.not_ready.get(at).is_none() && !purged.contains(at));
+        let is_stale = |at: &&u64| self.labelled(**at).is_some() && self.not_ready.get(*at).is_none();
         if !waiting.eq(Lanes::in_order([&self.ready], 0).map(|message| message.position))
             || self.labelled.len()
                 != self.ready.messages() + number::count(self.not_ready.len() + purged.iter().filter(is_stale).count())
@@ -99,7 +99,7 @@ impl DeliveryIndex {
         let unacked: BTreeSet<u64> = queue.unacked_messages().map(|message| message.position).collect();
         let delayed = queue.delayed.iter().flat_map(|delayed| delayed.iter());
         let delayed: BTreeSet<u64> = delayed.map(|(_, message, _)| message.position).collect();
-        for (position, state) in self.not_ready.iter() {
+        for (&position, state) in self.not_ready.iter() {
             let waits = || delayed.contains(&position) || queue.lanes.has(position);
             if !unacked.contains(&position) && (state.is_owned || !waits()) {
                 return Err("a message that has left is still labelled".to_owned());
@@ -120,7 +120,7 @@ impl DeliveryIndex {
     fn equals_rebuilt(&self, consumers: &Consumers) -> bool {
         let (mut own, mut other) = (self.clone(), self.clone());
         // The selector of a cancelled owner is forgotten, but its offers were made with it.
-        for (group, backlog) in self.group_backlogs.iter() {
+        for (&group, backlog) in self.group_backlogs.iter() {
             if backlog.unacked > 0
                 && backlog.match_key.is_some_and(|key| !self.subscribers.contains_key(&owner_of(key)))
             {

@@ -1,6 +1,6 @@
 //! Moves a group's streams from data format 2 to the stream machine.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use stream::{
     Answer, NameHash, Query,
@@ -20,17 +20,19 @@ impl Machine {
         let mut marks = self.marks_by_stream();
         self.sources.forget_marks();
         let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
-        self.queues.retain(|id, queue| {
-            let Some(import) = import_of(queue, marks.remove(id).unwrap_or_default()) else { return true };
-            self.deadlines.change(*id, queue.registered, NEVER);
-            queue.sessions().into_iter().for_each(|session| self.sessions.remove(session, *id));
-            import.consumers.iter().for_each(|consumer| self.sessions.insert(consumer.key.session, *id));
+        self.queues.rewrite(|id, queue| {
+            let Some(import) = import_of(queue, marks.remove(&id).unwrap_or_default()) else {
+                return Some(Arc::clone(queue));
+            };
+            self.deadlines.change(id, queue.registered, NEVER);
+            queue.sessions().into_iter().for_each(|session| self.sessions.remove(session, id));
+            import.consumers.iter().for_each(|consumer| self.sessions.insert(consumer.key.session, id));
             if let Some(letters) = &queue.letters {
                 // Only a damaged snapshot gives a stream dead letters.
                 letters.for_each_reference(|slots| releaser.release(slots.index, slots.count));
             }
-            self.streams.import(*id, import);
-            false
+            self.streams.import(id, import);
+            None
         });
         releaser.finish();
     }

@@ -27,7 +27,7 @@ impl Machine {
     /// Does as [`Machine::leave_cluster`] within an entry, and keeps the nodes.
     pub(crate) fn resume_without_sessions(&mut self, now: Timestamp, out: &mut Outcome) {
         let mut kept = Vec::new();
-        for (id, queue) in &mut self.queues {
+        for (id, queue) in self.queues.iter_mut() {
             let (queue, mut has_messages) = (Arc::make_mut(queue), false);
             if queue.config.auto_delete {
                 queue.for_each_reference(|_| has_messages = true);
@@ -37,7 +37,7 @@ impl Machine {
                 kept.push(*id);
             }
         }
-        let consumers = self.queues.keys().flat_map(|id| self.consumers(*id).map(|consumer| (*id, consumer.key)));
+        let consumers = self.queues.iter().flat_map(|(id, _)| self.consumers(*id).map(|consumer| (*id, consumer.key)));
         let returns = consumers.map(|(queue, key)| {
             let ranges = vec![SeqRange { first: 0, last: u64::MAX }];
             (key.session, Command::Return { queue, number: key.number, ranges, failed: false })
@@ -51,7 +51,7 @@ impl Machine {
         self.serve_waiting(out);
         let age_ms = now.0.saturating_sub(self.time.0);
         self.time = self.time.max(now);
-        for (id, queue) in &mut self.queues {
+        for (id, queue) in self.queues.iter_mut() {
             let queue = Arc::make_mut(queue);
             // Deadlines may only move later here, since they are not registered again.
             queue.used_at = queue.used_at.max(self.time);

@@ -22,7 +22,7 @@ impl Machine {
     /// a delivery are without gap, so a consumer may get several. A `no_ack` consumer gets an empty one, which tells
     /// its session the next number.
     pub fn reissue(&self, out: &mut Outcome) {
-        for (queue, state) in &self.queues {
+        for (queue, state) in self.queues.iter() {
             for consumer in state.consumers.iter() {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
                 out.cancelled.extend(state.notice_for(*queue, consumer));
@@ -39,7 +39,7 @@ impl Machine {
 
     /// Adds to `out` the deliveries of [`Machine::reissue`] for the sessions of one node.
     pub fn reissue_to(&self, node: NodeId, out: &mut Outcome) {
-        for (queue, state) in &self.queues {
+        for (queue, state) in self.queues.iter() {
             for consumer in state.consumers.iter().filter(|consumer| consumer.key.session.node == node) {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
                 out.cancelled.extend(state.notice_for(*queue, consumer));

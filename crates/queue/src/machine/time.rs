@@ -43,7 +43,7 @@ impl Machine {
             return Reply::Done;
         }
         // Deadlines only move later, so they need not be registered again.
-        for queue in self.queues.values_mut() {
+        for (_, queue) in self.queues.iter_mut() {
             if queue.config.expires_ms.is_some() && queue.consumers.attached() == 0 {
                 let queue = Arc::make_mut(queue);
                 queue.used_at = queue.used_at.plus_ms(gap_ms).min(self.time).max(queue.used_at);

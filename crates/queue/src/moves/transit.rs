@@ -133,12 +133,12 @@ impl Machine {
         self.ended.remove(&id);
 
         inactive.sessions_in(id).for_each(|session| self.sessions.insert(session, id));
-        let Machine { time, queues, streams, sources, receipts, parts, .. } = inactive;
+        let Machine { time, mut queues, streams, sources, receipts, parts, .. } = inactive;
         self.time = self.time.max(time);
         self.streams.merge(streams);
         self.parts.extend(parts);
         self.moves.tables.insert(id, Arc::new(Tables { sources, receipts }));
-        for queue in queues.into_values() {
+        if let Some(queue) = queues.remove(&id) {
             out.dead_letters.extend(queue.letters.as_ref().and_then(|letters| letters.told(id, &queue.config)));
             out.unlabelled.extend(queue.needs_labels().then_some(id));
             self.restore_queue(id, Arc::unwrap_or_clone(queue));

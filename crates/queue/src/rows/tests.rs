@@ -1,5 +1,7 @@
 //! Packed rows against a plain map.
 
+use std::collections::BTreeMap;
+
 use proptest::prelude::*;
 
 use super::*;

@@ -232,6 +232,27 @@ fn cost_beside_checkpoint(group: &mut Group, serial: u64, command: Command) -> u
     steps + cost.allocated_bytes / 1000
 }
 
+#[test]
+fn a_checkpoint_copies_no_list_of_all_queues_keys_or_live_entries() {
+    let copied_bytes = |count: u64| {
+        let deduplication = Some(Deduplication::Window { keys_max: u64::MAX, ttl_ms: None });
+        let mut group = in_steps(QueueConfig { deduplication, ..QueueConfig::default() });
+        let keyed =
+            |number| EnqueueOptions { key: DeduplicationKey::from_halves([number, 1]), ..EnqueueOptions::default() };
+        for number in 2..count {
+            group.run(0, Command::CreateQueue { queue: QueueId(number), config: QueueConfig::default() });
+            group.publish(1, |_| keyed(number));
+        }
+        let publish_beside_checkpoint = || {
+            let _checkpoint = group.machine.clone();
+            group.publish(1, |_| keyed(1));
+        };
+        Cost::of(publish_beside_checkpoint).1.allocated_bytes
+    };
+    let (few, many) = (copied_bytes(5000), copied_bytes(50_000));
+    assert!(many < 2 * few, "{few} and {many} bytes");
+}
+
 fn grouped(count: u64, groups: u64) -> Group {
     let grouping = Some(Box::new(Grouping { is_ordered: true, ..Grouping::default() }));
     let mut group = in_steps(QueueConfig { grouping, ..QueueConfig::default() });

@@ -247,7 +247,7 @@ impl Reader {
     fn queue(&mut self, values: &mut Values<'_>) -> Parsed<()> {
         self.end_queue()?;
         let id = QueueId(values.value()?);
-        if self.machine.queues.last_key_value().is_some_and(|(last, _)| *last >= id) || !self.machine.parts.is_empty() {
+        if self.machine.queues.last_key() >= Some(id) || !self.machine.parts.is_empty() {
             return Err("queues are out of order");
         }
         let mut queue = Queue::new(QueueConfig::default(), Timestamp(0));

@@ -49,7 +49,7 @@ pub(crate) fn relocated(machine: &Machine, relocate: Relocate<'_>) -> Vec<(u64, 
     }
     segments.tables(&machine.sources, &machine.receipts);
     moves::write(&mut segments, &machine.moves);
-    for (id, queue) in &machine.queues {
+    for (id, queue) in machine.queues.iter() {
         write_queue(&mut segments, *id, queue);
     }
     super::transactions::write(&mut segments, machine);

@@ -34,7 +34,7 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.values(&subscriber.column.map_or([0, 0], |column| [1, column.into()]));
         out.list(subscriber.match_keys.iter().copied(), Segments::word);
     }
-    for (id, backlog) in index.group_backlogs.iter() {
+    for (&id, backlog) in index.group_backlogs.iter() {
         out.item(
             TAG_GROUP_BACKLOG,
             &[
@@ -51,7 +51,7 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.item(TAG_LABELS, &[position, priority_and_flag, group]);
         out.list(Vec::from_iter(index.match_keys_of(position)), Segments::word);
     }
-    for (position, state) in index.not_ready.iter() {
+    for (&position, state) in index.not_ready.iter() {
         out.item(TAG_NOT_READY, &[position, state.version, state.is_owned.into()]);
     }
     for message in index.ready.descending().flat_map(|lane| lane.loose.iter()) {

@@ -100,7 +100,7 @@ impl PartialStream {
     }
 
     fn finish(mut self, machine: &mut Machine) -> Parsed<()> {
-        if machine.streams.last_key_value().is_some_and(|(last, _)| *last >= self.id) {
+        if machine.streams.last_key() >= Some(self.id) {
             return Err("streams are out of order");
         }
         self.stream.consumers.is_exclusive = self.is_exclusive;
