@@ -8,7 +8,7 @@ mod block;
 
 use std::{
     collections::BTreeSet,
-    ops::Bound::{Excluded, Included, Unbounded},
+    ops::Bound::{Excluded, Included},
     sync::Arc,
 };
 
@@ -50,12 +50,12 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// The key of the first row.
     pub(crate) fn first_key(&self) -> Option<Key> {
-        self.blocks.first_from(Unbounded).map(|(_, block)| block.key(0))
+        self.blocks.first().map(|(_, block)| block.key(0))
     }
 
     /// The key of the last row.
     pub(crate) fn last_key(&self) -> Option<Key> {
-        self.blocks.last_to(Unbounded).map(|(_, block)| block.key(block.len() - 1))
+        self.blocks.last().map(|(_, block)| block.key(block.len() - 1))
     }
 
     /// The earliest deadline, with the least key that has it.
@@ -75,7 +75,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// The rows from a key on, ascending.
     pub(crate) fn iter_from_key(&self, key: Key) -> impl Iterator<Item = [u64; N]> + '_ {
-        let start = self.blocks.last_to(Included(key)).map_or(key, |(bound, _)| *bound);
+        let start = self.blocks.seek(key).map_or(key, |(bound, _)| *bound);
         self.blocks.iter_from(Included(start)).flat_map(move |(_, block)| block.rows_from(block.count_below(key)))
     }
 
@@ -98,7 +98,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     /// As [`Rows::iter_from`], but without the first `skipped` rows. It passes over whole blocks.
     pub(crate) fn iter_from_nth(&self, first: u64, skipped: u64) -> impl Iterator<Item = [u64; N]> + '_ {
         let key = (first, 0);
-        let start = self.blocks.last_to(Included(key));
+        let start = self.blocks.seek(key);
         let before = start.map_or(0, |(_, block)| block.count_below(key));
         let mut left = usize::try_from(skipped).unwrap_or(usize::MAX).saturating_add(before);
         self.blocks.iter_from(Included(start.map_or(key, |(bound, _)| *bound))).flat_map(move |(_, block)| {
@@ -110,7 +110,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// The row with that key.
     pub(crate) fn get(&self, key: Key) -> Option<[u64; N]> {
-        let (_, block) = self.blocks.last_to(Included(key))?;
+        let (_, block) = self.blocks.seek(key)?;
         block.rows_from(block.search(key).ok()?).next()
     }
 
@@ -121,7 +121,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
         if !is_last {
             self.lower_first_bound(key);
         }
-        let found = block_of(&mut self.blocks, key).map(|(_, block)| block);
+        let found = self.blocks.seek_mut(key).map(|(_, block)| block);
         // Rows that come in ascending order leave full blocks behind.
         let Some(block) = found.filter(|block| !is_last || block.len() < BLOCK_ROWS) else {
             self.add_block(key, &[row]);
@@ -159,7 +159,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// Removes the row that `find` names in the block in which `key` belongs.
     fn remove_found(&mut self, key: Key, find: impl FnOnce(&Block<N>) -> Option<usize>) -> Option<[u64; N]> {
-        let (bound, block) = block_of(&mut self.blocks, key)?;
+        let (bound, block) = self.blocks.seek_mut(key)?;
         let at = find(block)?;
         let block = Arc::make_mut(block);
         let row = block.remove(at);
@@ -178,7 +178,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// Removes the first row, and returns it.
     pub(crate) fn pop_first(&mut self) -> Option<[u64; N]> {
-        self.remove(self.first_key()?)
+        self.remove_found((0, 0), |_| Some(0))
     }
 
     /// Checks the order, the number of rows and the index of deadlines.
@@ -206,17 +206,25 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// Returns the block in which a key belongs, or else the first: its bound, the block, and its number of lower keys.
     fn seek(&self, key: Key) -> Option<(&Key, &Arc<Block<N>>, usize)> {
-        let (bound, block) = self.blocks.last_to(Included(key)).or_else(|| self.blocks.first_from(Unbounded))?;
+        let (bound, block) = self.blocks.seek(key)?;
         Some((bound, block, block.count_below(key)))
     }
 
+    fn block_before(&self, bound: Key) -> Option<(&Key, &Arc<Block<N>>)> {
+        let below = match bound {
+            (first, 0) => (first.checked_sub(1)?, u64::MAX),
+            (first, second) => (first, second - 1),
+        };
+        self.blocks.seek(below).filter(|(before, _)| **before < bound)
+    }
+
     fn block_after(&self, key: &Key) -> Option<(&Key, &Arc<Block<N>>)> {
-        self.blocks.first_from(Excluded(*key))
+        self.blocks.iter_from(Excluded(*key)).next()
     }
 
     /// Makes the first block take a key that is below all bounds.
     fn lower_first_bound(&mut self, key: Key) {
-        if let Some((&bound, _)) = self.blocks.first_from(Unbounded)
+        if let Some((&bound, _)) = self.blocks.first()
             && key < bound
             && let Some(first) = self.blocks.remove(&bound)
         {
@@ -226,7 +234,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// Halves the block that has this key.
     fn split(&mut self, key: Key) {
-        let (bound, _) = block_of(&mut self.blocks, key).expect("the key was just inserted");
+        let (bound, _) = self.blocks.seek_mut(key).expect("the key was just inserted");
         let rows = self.take_block(bound);
         let (lower, upper) = rows.split_at(rows.len() / 2);
         self.add_block(bound, lower);
@@ -236,7 +244,7 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     /// Joins a block of `len` rows with a neighbour that has room, so that few rows do not keep many blocks.
     fn merge(&mut self, bound: Key, len: usize) {
         let has_room = |(_, block): &(&Key, &Arc<Block<N>>)| block.len() + len <= BLOCK_ROWS * 3 / 4;
-        let before = self.blocks.last_to(Excluded(bound)).filter(has_room).map(|(before, _)| (*before, bound));
+        let before = self.block_before(bound).filter(has_room).map(|(before, _)| (*before, bound));
         let after = || self.block_after(&bound).filter(has_room).map(|(after, _)| (bound, *after));
         let Some((lower, upper)) = before.or_else(after) else { return };
         let mut rows = self.take_block(lower);
@@ -257,12 +265,6 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
         relist(&mut self.deadlines, &mut block, rows.iter().filter_map(Self::deadline).min());
         self.blocks.insert(bound, Arc::new(block));
     }
-}
-
-/// The block in which a key belongs, with its bound.
-fn block_of<const N: usize>(blocks: &mut BlockMap<Key, Arc<Block<N>>>, key: Key) -> Option<(Key, &mut Arc<Block<N>>)> {
-    let bound = *blocks.last_to(Included(key))?.0;
-    Some((bound, blocks.get_mut(&bound)?))
 }
 
 /// Replaces the earliest deadline of a block, there and in the index.

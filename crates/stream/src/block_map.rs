@@ -23,7 +23,7 @@ pub struct BlockMap<K, V> {
 #[derive(Clone, Debug)]
 enum Block<K, V> {
     Leaf(Vec<(K, V)>),
-    /// Each child has the keys from its own up to that of the next. The first also has all below.
+    /// The children, each with its least key.
     Branch(Vec<(K, Arc<Block<K, V>>)>),
 }
 
@@ -83,20 +83,42 @@ impl<K: Copy + Ord, V: Clone> BlockMap<K, V> {
         self.iter_from(key.map_or(Bound::Unbounded, Bound::Excluded)).map(|(key, _)| *key)
     }
 
-    /// Returns the first entry from a lower bound on.
-    pub fn first_from(&self, bound: Bound<K>) -> Option<(&K, &V)> {
-        let (leaf, at) = self.root.first_from(bound)?;
-        Some((&leaf[at].0, &leaf[at].1))
+    /// Returns the entry with the least key.
+    pub fn first(&self) -> Option<(&K, &V)> {
+        self.root.leaf(|_| 0).first().map(|(key, value)| (key, value))
     }
 
-    /// Returns the last entry up to an upper bound.
-    pub fn last_to(&self, bound: Bound<K>) -> Option<(&K, &V)> {
-        self.root.last_to(bound).map(|(key, value)| (key, value))
+    /// Returns the entry with the greatest key.
+    pub fn last(&self) -> Option<(&K, &V)> {
+        self.root.leaf(|children| children.len() - 1).last().map(|(key, value)| (key, value))
     }
 
     /// Returns the greatest key.
     pub fn last_key(&self) -> Option<K> {
-        self.last_to(Bound::Unbounded).map(|(key, _)| *key)
+        self.last().map(|(key, _)| *key)
+    }
+
+    /// Returns the last entry whose key is not above this one, or else the first.
+    pub fn seek(&self, key: K) -> Option<(&K, &V)> {
+        let leaf = self.root.leaf(|children| place_of(children, key));
+        leaf.get(place_of(leaf, key)).map(|(key, value)| (key, value))
+    }
+
+    /// As [`BlockMap::seek`], after copying the blocks on the way that a clone shares.
+    pub fn seek_mut(&mut self, key: K) -> Option<(K, &mut V)> {
+        let mut block = &mut self.root;
+        loop {
+            match block {
+                Block::Leaf(entries) => {
+                    let at = place_of(entries, key);
+                    return entries.get_mut(at).map(|(key, value)| (*key, value));
+                }
+                Block::Branch(children) => {
+                    let at = place_of(children, key);
+                    block = Arc::make_mut(&mut children[at].1);
+                }
+            }
+        }
     }
 
     /// Returns whether the key has a value.
@@ -106,27 +128,12 @@ impl<K: Copy + Ord, V: Clone> BlockMap<K, V> {
 
     /// Returns the value of a key.
     pub fn get(&self, key: &K) -> Option<&V> {
-        let mut block = &self.root;
-        loop {
-            match block {
-                Block::Leaf(entries) => return search(entries, *key).ok().map(|at| &entries[at].1),
-                Block::Branch(children) => block = &children[child_of(children, *key)].1,
-            }
-        }
+        self.seek(*key).filter(|(found, _)| *found == key).map(|(_, value)| value)
     }
 
-    /// Returns the value of a key, after copying the blocks on the way to it that a clone shares.
+    /// As [`BlockMap::get`], after copying the blocks on the way that a clone shares.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        let mut block = &mut self.root;
-        loop {
-            match block {
-                Block::Leaf(entries) => return search(entries, *key).ok().map(|at| &mut entries[at].1),
-                Block::Branch(children) => {
-                    let at = child_of(children, *key);
-                    block = Arc::make_mut(&mut children[at].1);
-                }
-            }
-        }
+        self.seek_mut(*key).filter(|(found, _)| found == key).map(|(_, value)| value)
     }
 
     /// Returns the entries, ascending, and copies each block that a clone shares.
@@ -151,7 +158,8 @@ impl<K: Copy + Ord, V: Clone> BlockMap<K, V> {
         self.len += usize::from(is_new);
         if let Some(upper) = self.root.split_if_full() {
             let lower = std::mem::replace(&mut self.root, Block::Leaf(Vec::new()));
-            self.root = Block::Branch(vec![(key, Arc::new(lower)), upper]);
+            self.root =
+                Block::Branch(vec![(lower.least_key().expect("half of the keys are left"), Arc::new(lower)), upper]);
         }
         is_new
     }
@@ -184,10 +192,10 @@ impl<K: Copy + Ord, V: Clone> BlockMap<K, V> {
 }
 
 impl<K: Copy + Ord, V: Clone> Block<K, V> {
-    fn is_empty(&self) -> bool {
+    fn least_key(&self) -> Option<K> {
         match self {
-            Block::Leaf(entries) => entries.is_empty(),
-            Block::Branch(children) => children.is_empty(),
+            Block::Leaf(entries) => entries.first().map(|(key, _)| *key),
+            Block::Branch(children) => children.first().map(|(key, _)| *key),
         }
     }
 
@@ -200,7 +208,7 @@ impl<K: Copy + Ord, V: Clone> Block<K, V> {
             }
             Block::Branch(children) => {
                 let first = match bound {
-                    Bound::Included(key) | Bound::Excluded(key) => child_of(children, key),
+                    Bound::Included(key) | Bound::Excluded(key) => place_of(children, key),
                     Bound::Unbounded => 0,
                 };
                 children[first..].iter().find_map(|(_, child)| child.first_from(bound))
@@ -208,18 +216,13 @@ impl<K: Copy + Ord, V: Clone> Block<K, V> {
         }
     }
 
-    fn last_to(&self, bound: Bound<K>) -> Option<&(K, V)> {
-        match self {
-            Block::Leaf(entries) if bound == Bound::Unbounded => entries.last(),
-            Block::Leaf(entries) => {
-                entries[..entries.partition_point(|(key, _)| (Bound::Unbounded, bound).contains(key))].last()
-            }
-            Block::Branch(children) => {
-                let last = match bound {
-                    Bound::Included(key) | Bound::Excluded(key) => child_of(children, key),
-                    Bound::Unbounded => children.len() - 1,
-                };
-                children[..=last].iter().rev().find_map(|(_, child)| child.last_to(bound))
+    /// Descends to a leaf, through the children at the places that `choose` returns.
+    fn leaf(&self, choose: impl Fn(&[(K, Arc<Self>)]) -> usize) -> &[(K, V)] {
+        let mut block = self;
+        loop {
+            match block {
+                Block::Leaf(entries) => return entries,
+                Block::Branch(children) => block = &children[choose(children)].1,
             }
         }
     }
@@ -238,7 +241,8 @@ impl<K: Copy + Ord, V: Clone> Block<K, V> {
                 }
             },
             Block::Branch(children) => {
-                let at = child_of(children, key);
+                let at = place_of(children, key);
+                children[at].0 = children[at].0.min(key);
                 let child = Arc::make_mut(&mut children[at].1);
                 let is_new = child.insert(key, value);
                 if let Some(upper) = child.split_if_full() {
@@ -253,10 +257,11 @@ impl<K: Copy + Ord, V: Clone> Block<K, V> {
         match self {
             Block::Leaf(entries) => search(entries, key).ok().map(|at| remove_at(entries, at)),
             Block::Branch(children) => {
-                let at = child_of(children, key);
+                let at = place_of(children, key);
                 let value = Arc::make_mut(&mut children[at].1).remove(key);
-                if children[at].1.is_empty() {
-                    remove_at(children, at);
+                match children[at].1.least_key() {
+                    Some(least) => children[at].0 = least,
+                    None => drop(remove_at(children, at)),
                 }
                 value
             }
@@ -276,8 +281,13 @@ fn search<K: Copy + Ord, T>(entries: &[(K, T)], key: K) -> Result<usize, usize> 
     entries.binary_search_by_key(&key, |(key, _)| *key)
 }
 
-fn child_of<K: Copy + Ord, T>(children: &[(K, T)], key: K) -> usize {
-    children[1..].partition_point(|(lowest, _)| *lowest <= key)
+/// Returns the place of the last entry whose key is not above this one, or else 0.
+fn place_of<K: Copy + Ord, T>(entries: &[(K, T)], key: K) -> usize {
+    // Queues mostly work at their heads.
+    if entries.get(1).is_none_or(|(second, _)| key < *second) {
+        return 0;
+    }
+    entries[1..].partition_point(|(least, _)| *least <= key)
 }
 
 fn insert_at<T>(entries: &mut Vec<T>, at: usize, entry: T) {
@@ -324,6 +334,11 @@ mod tests {
         for after in (0..KEYS).step_by(997) {
             assert!(map.keys_after(Some(after)).eq(after + 1..KEYS));
         }
+        for key in (1..KEYS).step_by(2) {
+            map.remove(&key);
+            assert_eq!(map.seek(key), Some((&(key - 1), &(key - 1))));
+            map.insert(key, key);
+        }
         assert!(shuffled(KEYS - 3).all(|key| map.remove(&key) == Some(key)));
         assert_eq!((map.len(), map.last_key(), map.iter().count()), (0, None, 0));
         assert!(clone.iter().map(|(key, value)| (*key, *value)).eq((0..KEYS).map(|key| (key, key))));
@@ -341,10 +356,9 @@ mod tests {
                     prop_assert_eq!(map.insert(key, step), tree.insert(key, step).is_none());
                 }
                 prop_assert_eq!(map.get_mut(&(key + 1)), tree.get_mut(&(key + 1)));
-                for bound in [Bound::Included(key), Bound::Excluded(key), Bound::Unbounded] {
-                    prop_assert_eq!(map.first_from(bound), tree.range((bound, Bound::Unbounded)).next());
-                    prop_assert_eq!(map.last_to(bound), tree.range((Bound::Unbounded, bound)).next_back());
-                }
+                let sought = tree.range(..=key).next_back().or(tree.first_key_value());
+                prop_assert_eq!((map.seek(key), map.first(), map.last()), (sought, tree.first_key_value(), tree.last_key_value()));
+                prop_assert_eq!(map.iter_from(Bound::Included(key)).next(), tree.range(key..).next());
                 if step % 100 == 0 {
                     clones.push((map.clone(), tree.clone()));
                     prop_assert!(map.keys_after(Some(key)).eq(tree.range(key + 1..).map(|(key, _)| *key)));
