@@ -20,7 +20,7 @@ use crate::message::{batch::body_size, ranges, route::RoutePart, runs::OpenRuns}
 const JOIN_DISTANCE_MAX: usize = 64;
 /// Flow control adds this to the cost of each deduplication key. A lookup among millions of keys takes microseconds, and the
 /// group's other clients wait behind all messages in flight. Unit: bytes.
-const KEY_BYTES: usize = 1280;
+const KEY_BYTES: usize = 4096;
 
 /// The chunks in the making of one channel.
 #[derive(Debug, Default)]

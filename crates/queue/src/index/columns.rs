@@ -15,8 +15,11 @@ const _: () = assert!(COLUMNS_MAX <= COLUMN_BIT, "the number of a column must fi
 const IDLE_MS: u64 = 60_000;
 /// A longer definition ends with its last consumer. It is costly, and mostly a list of ids that never comes again. Unit: bytes.
 const IDLE_BYTES_MAX: usize = 1024;
-/// The most labels and values of one job. Applying that many takes up to 20 ms, if each copies a block that a checkpoint shares.
+/// The most labels and values of one job. Applying that many takes a few milliseconds.
 const JOB_LABELS_MAX: usize = 2048;
+/// With more groups than this, a job has a quarter of that. Each label then misses the processor's cache, and copies a
+/// block if a checkpoint shares it.
+const MANY_GROUPS: usize = 100_000;
 /// The most log entries whose bodies a job has in memory.
 const JOB_ENTRIES_MAX: usize = 64;
 /// The size of the bodies at which a job ends. Unit: bytes.
@@ -88,6 +91,7 @@ impl DeliveryIndex {
     /// Returns the next job. New messages and the scans take turns, so that a new selector delays no other consumer.
     pub(crate) fn job(&self, unlabelled: &Lanes, grouping: Option<&Grouping>) -> LabelJob {
         let mut job = LabelJob { round: self.round, ..LabelJob::default() };
+        let labels_max = if self.group_backlogs.len() > MANY_GROUPS { JOB_LABELS_MAX / 4 } else { JOB_LABELS_MAX };
         let define = |(number, column): (&u8, &Column)| (*number, column.definition.clone());
         // Of every three jobs, two continue a scan and one labels new messages. The next three go to the next scan.
         let cursors = self.columns.values().map(|column| column.scanned_to).filter(|at| *at < u64::MAX);
@@ -96,8 +100,9 @@ impl DeliveryIndex {
         match cursor {
             Some(from) if unlabelled.messages() == 0 || self.round.number % 3 < 2 => {
                 job.columns = self.columns.iter().filter(|(_, column)| column.scanned_to == from).map(define).collect();
-                let end =
-                    job.fill(Lanes::in_order([&self.ready], from), |position| self.match_keys_of(position).count());
+                let end = job.fill(labels_max, Lanes::in_order([&self.ready], from), |position| {
+                    self.match_keys_of(position).count()
+                });
                 job.scan = Some(Scan {
                     columns: job.columns.iter().map(|(number, _)| *number).collect(),
                     end,
@@ -107,7 +112,7 @@ impl DeliveryIndex {
             Some(_) | None => {
                 job.group_key = grouping.map(|grouping| grouping.key.clone());
                 job.columns = self.columns.iter().map(define).collect();
-                job.fill(Lanes::in_order([unlabelled], 0), |_| 0);
+                job.fill(labels_max, Lanes::in_order([unlabelled], 0), |_| 0);
             }
         }
         job
@@ -148,13 +153,18 @@ impl DeliveryIndex {
 
 impl LabelJob {
     /// Takes as many messages as a job may have. Returns the position of the next; `u64::MAX` if there is none.
-    fn fill(&mut self, messages: impl Iterator<Item = Taken>, match_keys_of: impl Fn(u64) -> usize) -> u64 {
+    fn fill(
+        &mut self,
+        labels_max: usize,
+        messages: impl Iterator<Item = Taken>,
+        match_keys_of: impl Fn(u64) -> usize,
+    ) -> u64 {
         let mut labels = 0;
         let mut entries = 0;
         let mut bytes = 0;
         for message in messages {
             entries += usize::from(self.messages.last().is_none_or(|(_, last)| last.index != message.index));
-            if labels >= JOB_LABELS_MAX || entries > JOB_ENTRIES_MAX || bytes >= JOB_BYTES {
+            if labels >= labels_max || entries > JOB_ENTRIES_MAX || bytes >= JOB_BYTES {
                 return message.position;
             }
             // A message that gets a new match key is offered anew under all that it has.
