@@ -1,6 +1,6 @@
 //! Disk space comes back when the store is quiet, whatever was left in the middle.
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use storage::{LogStore, RocksStore};
 use types::GroupId;
@@ -10,21 +10,40 @@ use crate::support::{DEADLINE, append, barrier, open_sabotaged, options, records
 const A: GroupId = GroupId(1);
 const ENTRIES: u64 = 1500;
 const MIB: u64 = 1 << 20;
-/// What a quiet store of this size may keep: its log and those for recycling, and what is not worth a compaction.
-const LEFT_BYTES_MAX: u64 = 48 * MIB;
+/// The most that stays beside the logs: 16 MiB that are not worth a compaction, and what these tests keep alive.
+const DATA_BYTES_MAX: u64 = 24 * MIB;
+/// The memory for memtables and a file for recycling. After two flushes that overlap, one log stays until the next flush.
+const LOG_BYTES_MAX: u64 = 48 * MIB;
 
-fn open(folder: &std::path::Path) -> Arc<RocksStore> {
+fn open(folder: &Path) -> Arc<RocksStore> {
     let mut options = options();
     options.quiet_after = Duration::from_millis(100);
     RocksStore::open(folder, options).unwrap()
 }
 
-/// Waits until the store is small; its bound is generous against what was written.
-fn shrinks(store: &RocksStore) {
+/// Returns the bytes of the write-ahead logs, and those of all other files.
+fn sizes(folder: &Path) -> (u64, u64) {
+    let (mut logs, mut data) = (0, 0);
+    for file in std::fs::read_dir(folder).unwrap().map(Result::unwrap) {
+        let bytes = file.metadata().map_or(0, |metadata| metadata.len());
+        if file.path().extension().is_some_and(|extension| extension == "log") {
+            logs += bytes;
+        } else {
+            data += bytes;
+        }
+    }
+    (logs, data)
+}
+
+fn is_small(folder: &Path) -> bool {
+    let (logs, data) = sizes(folder);
+    logs <= LOG_BYTES_MAX && data <= DATA_BYTES_MAX
+}
+
+fn shrinks(store: &RocksStore, folder: &Path) {
     let start = std::time::Instant::now();
-    while store.disk_bytes().unwrap() > LEFT_BYTES_MAX {
-        let bytes = store.disk_bytes().unwrap();
-        assert!(start.elapsed() < DEADLINE, "{} MiB are left: {:?}", bytes / MIB, store.statistics());
+    while !is_small(folder) {
+        assert!(start.elapsed() < DEADLINE, "{:?} bytes are left: {:?}", sizes(folder), store.statistics());
         std::thread::park_timeout(Duration::from_millis(20));
     }
 }
@@ -46,7 +65,7 @@ fn space_of_consumed_messages_comes_back() {
         fill(&store, blob_bytes);
         store.delete_blobs(A, (1..=ENTRIES).collect());
         barrier(&*store);
-        shrinks(&store);
+        shrinks(&store, folder.path());
     }
 }
 
@@ -92,7 +111,7 @@ fn a_store_that_is_short_of_space_gives_it_back_though_it_is_not_quiet() {
     store.delete_blobs(A, (1..=ENTRIES).collect());
     store.set_short_of_space(true);
     let start = std::time::Instant::now();
-    while store.disk_bytes().unwrap() > LEFT_BYTES_MAX {
+    while !is_small(folder.path()) {
         assert!(start.elapsed() < DEADLINE, "{:?}", store.statistics());
         // Nothing of this fills the memory that has what was consumed.
         store.save_committed(A, vec![0; 16 << 10].into());
@@ -120,7 +139,7 @@ fn one_message_that_is_never_settled_holds_nothing_but_itself() {
     fill(&store, 64 << 10);
     store.delete_blobs(A, (1..=ENTRIES).filter(|index| *index != 7).collect());
     barrier(&*store);
-    shrinks(&store);
+    shrinks(&store, folder.path());
     assert_eq!(store.read_blob(A, 7).unwrap().unwrap().len(), 64 << 10);
 }
 
@@ -132,7 +151,7 @@ fn space_comes_back_of_blobs_that_were_replaced_with_small_ones() {
     until("the backlog is in files", || store.statistics().blob_files_bytes > 80 * MIB);
     store.replace_blobs(A, (1..=ENTRIES).map(|index| (index, vec![1; 50].into())).collect(), ENTRIES << 16);
     barrier(&*store);
-    shrinks(&store);
+    shrinks(&store, folder.path());
     assert_eq!(store.read_blob(A, 7).unwrap().unwrap(), vec![1; 50]);
 }
 
@@ -154,7 +173,7 @@ fn space_comes_back_of_a_few_large_messages_among_many_small_ones() {
     store.delete_blobs(A, (5000..5020).collect());
     barrier(&*store);
     until("the large messages are gone", || store.statistics().blob_files_bytes < MIB);
-    shrinks(&store);
+    shrinks(&store, folder.path());
 }
 
 #[test]
@@ -165,7 +184,7 @@ fn what_lives_among_the_dead_is_moved_when_the_store_is_quiet() {
     until("the backlog is in files", || store.statistics().blob_files_bytes > 80 * MIB);
     store.delete_blobs(A, (1..=ENTRIES).filter(|index| index % 16 != 7).collect());
     barrier(&*store);
-    shrinks(&store);
+    shrinks(&store, folder.path());
     assert!(store.statistics().blob_relocated_bytes < 32 * MIB, "{:?}", store.statistics());
 }
 
@@ -200,7 +219,7 @@ fn space_comes_back_of_a_backlog_that_lay_in_tables_for_long() {
     let store = open(folder.path());
     store.delete_blobs(A, (1..=ENTRIES).collect());
     barrier(&*store);
-    shrinks(&store);
+    shrinks(&store, folder.path());
 }
 
 #[test]
@@ -211,7 +230,7 @@ fn space_comes_back_of_messages_that_were_consumed_before_a_restart() {
     store.delete_blobs(A, (1..=ENTRIES).filter(|index| index % 500 != 7).collect());
     barrier(&*store);
     drop(store);
-    shrinks(&open(folder.path()));
+    shrinks(&open(folder.path()), folder.path());
 }
 
 #[test]
@@ -227,6 +246,6 @@ fn old_checkpoints_and_purged_logs_leave_nothing() {
         store.purge(A, first + 50, vec![2].into());
     }
     barrier(&*store);
-    shrinks(&store);
+    shrinks(&store, folder.path());
     assert_eq!(store.read_checkpoint(A).unwrap().unwrap().segments.len(), 100);
 }
