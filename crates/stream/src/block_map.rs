@@ -356,7 +356,7 @@ mod tests {
                     prop_assert_eq!(map.insert(key, step), tree.insert(key, step).is_none());
                 }
                 prop_assert_eq!(map.get_mut(&(key + 1)), tree.get_mut(&(key + 1)));
-                let sought = tree.range(..=key).next_back().or(tree.first_key_value());
+                let sought = tree.range(..=key).next_back().or_else(|| tree.first_key_value());
                 prop_assert_eq!((map.seek(key), map.first(), map.last()), (sought, tree.first_key_value(), tree.last_key_value()));
                 prop_assert_eq!(map.iter_from(Bound::Included(key)).next(), tree.range(key..).next());
                 if step % 100 == 0 {
