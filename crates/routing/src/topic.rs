@@ -163,7 +163,11 @@ impl Topic {
         }
         if self.at(ROOT).is_useless() {
             // The last binding is gone: free the unused nodes.
-            *self = Topic::default();
+            *self.at_mut(ROOT) = Node::default();
+            // Default nodes own no memory, and visiting millions to drop each would hold up this thread.
+            for page in std::mem::take(self).nodes.0 {
+                page.into_iter().for_each(std::mem::forget);
+            }
         }
     }
 
