@@ -3,7 +3,7 @@
 //! A queue's state has only the position of that message, and reading it can cost a log entry from disk. So it is read
 //! once, and one sample reads a bounded number of messages.
 
-use std::{collections::HashMap, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use broker_core::Broker;
 use message::{BasicProperties, Stored};
@@ -25,7 +25,7 @@ pub(crate) struct Position {
 
 /// The oldest messages of this node's replicas.
 #[derive(Debug, Default)]
-pub(super) struct Heads(HashMap<QueueId, Head>);
+pub(super) struct Heads(BTreeMap<QueueId, Head>);
 
 #[derive(Debug)]
 struct Head {
@@ -34,21 +34,22 @@ struct Head {
     timestamp: Option<u64>,
     /// The tick since which the queue has waited for a read.
     waits_since: u64,
+    /// Set only within [`Heads::follow`].
+    is_seen: bool,
 }
 
 impl Heads {
     /// Takes the current positions, and returns the queues to read next. Those that have waited longest come first. Blocks.
     pub(super) fn follow(&mut self, positions: &[Position], tick: u64) -> Vec<QueueId> {
-        let mut before = std::mem::take(&mut self.0);
         for &position in positions {
-            let unread = |waits_since| Head { position, is_read: false, timestamp: None, waits_since };
-            let head = match before.remove(&position.queue) {
-                Some(head) if head.position == position => head,
-                Some(head) => unread(head.waits_since),
-                None => unread(tick),
-            };
-            self.0.insert(position.queue, head);
+            let unread = |waits_since| Head { position, is_read: false, timestamp: None, waits_since, is_seen: true };
+            let head = self.0.entry(position.queue).or_insert_with(|| unread(tick));
+            if head.position != position {
+                *head = unread(head.waits_since);
+            }
+            head.is_seen = true;
         }
+        self.0.retain(|_, head| std::mem::take(&mut head.is_seen));
         let mut due: Vec<&Head> = self.0.values().filter(|head| !head.is_read).collect();
         due.sort_unstable_by_key(|head| head.waits_since);
         due.into_iter().take(READS_MAX).map(|head| head.position.queue).collect()

@@ -31,7 +31,7 @@ struct Source {
     clients: [u64; 3],
     vhosts: BTreeMap<String, Activity>,
     exchanges: HashMap<ExchangeName, Noted>,
-    queues: HashMap<QueueId, Noted>,
+    queues: BTreeMap<QueueId, Noted>,
     document: Value,
 }
 
@@ -54,10 +54,11 @@ impl Sources {
         let source = self.0.entry(node).or_default();
         source.heard(tick, report.total, &news::churn(&report.churn), clients);
         source.vhosts = report.vhosts.into_iter().map(|(vhost, done)| (vhost.to_string(), done)).collect();
-        let queues = &report.queues;
-        source.queues.retain(|queue, _| queues.contains_key(queue));
-        for (queue, done) in report.queues {
-            source.note_queue(queue, done, tick, changed);
+        for (queue, done) in &report.queues {
+            source.note_queue(*queue, *done, tick, changed);
+        }
+        if source.queues.len() > report.queues.len() {
+            source.queues.retain(|queue, _| report.queues.contains_key(queue));
         }
         for ((vhost, name), done) in report.exchanges {
             source.note_exchange((vhost.to_string(), name.to_string()), done, tick, changed);
@@ -71,7 +72,7 @@ impl Sources {
         source.document = news.document;
         source.vhosts = news.vhosts.iter().map(|(vhost, done)| (vhost.clone(), Activity::from(done))).collect();
         if is_all {
-            changed.queues.extend(source.queues.drain().map(|(queue, _)| queue));
+            changed.queues.extend(std::mem::take(&mut source.queues).into_keys());
             changed.exchanges.extend(source.exchanges.drain().map(|(name, _)| name));
         }
         for (queue, done) in news.queues {

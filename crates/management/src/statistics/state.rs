@@ -67,7 +67,8 @@ pub(crate) struct State {
     /// Memory, disk and files of each node, in the order of [`NODE`].
     pub(crate) nodes: BTreeMap<u64, Tracked>,
     exchanges: HashMap<ExchangeName, Tracked>,
-    pub(crate) queues: HashMap<QueueId, QueueEntry>,
+    /// Sorted, since each sample visits them by id. A hash map would miss the processor's cache for each.
+    pub(crate) queues: BTreeMap<QueueId, QueueEntry>,
     /// Ready and held messages by vhost.
     depths: BTreeMap<Arc<str>, Messages>,
     pub(crate) sources: Sources,
