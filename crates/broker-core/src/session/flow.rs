@@ -1,9 +1,8 @@
 //! Flow control inside one batch of events.
 //!
 //! A connection is not read while it has too much in flight. That bounds ordinary publishes, which cost about what they
-//! weigh on the wire. One read of small messages to thousands of queues costs far more than the limit, and so does one of
-//! messages with deduplication keys. A channel stops before such a message while the connection is at its limit, and goes on
-//! when answers have made room.
+//! weigh on the wire. One read of small messages to thousands of queues costs far more than the limit, so a channel stops
+//! before such a message while the connection is at its limit, and goes on when answers have made room.
 
 use std::collections::VecDeque;
 
@@ -19,12 +18,10 @@ pub(crate) struct Flow {
     pub(super) waiting: VecDeque<Address>,
     /// Set once the connection has submitted a message.
     pub(super) has_published: bool,
-    /// Set once the connection has published a message with a deduplication key.
-    pub(super) has_keys: bool,
 }
 
 impl Shared {
-    /// Returns whether the connection may publish another message with a wide route or a key.
+    /// Returns whether the connection may publish another message with a wide route.
     pub(super) fn has_room(&self) -> bool {
         self.client.in_flight_bytes + self.flow.gathered_cost < self.client.services.config().in_flight_bytes_max
     }

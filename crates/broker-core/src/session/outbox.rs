@@ -181,7 +181,6 @@ impl ChunkDraft {
         let runs_before = enqueue.runs.len();
         self.publish_cost += self.open_runs.add(&mut enqueue.runs, slot, targets);
         if enqueue.runs.len() > runs_before {
-            self.publish_cost += keyed_runs(&enqueue.runs[runs_before..]) * KEY_BYTES;
             self.pending.note_queues(part.destinations());
             self.has_delays |= enqueue.runs[runs_before..].iter().any(|run| run.options.delay != Delay::None);
         }
@@ -272,16 +271,13 @@ impl ChunkDraft {
 
     /// Returns what the chunk will weigh in flight, besides its blob. Unit: bytes.
     pub(crate) fn command_bytes(&self) -> usize {
-        let bytes = |command: &Command| match command {
-            Command::Enqueue(enqueue) => command.cost() + keyed_runs(&enqueue.runs) * KEY_BYTES,
-            _ => command.cost(),
-        };
-        self.commands.iter().map(bytes).sum()
+        self.commands.iter().map(|command| command.cost() + keyed_runs(command) * KEY_BYTES).sum()
     }
 }
 
-fn keyed_runs(runs: &[queue::EnqueueRun]) -> usize {
-    runs.iter().filter(|run| run.options.key.is_some()).count()
+fn keyed_runs(command: &Command) -> usize {
+    let Command::Enqueue(enqueue) = command else { return 0 };
+    enqueue.runs.iter().filter(|run| run.options.key.is_some()).count()
 }
 
 fn settle_command(disposition: Disposition, queue: QueueId, number: u32, ranges: Vec<SeqRange>) -> Command {

@@ -245,28 +245,3 @@ async fn a_commit_reaches_a_queue_that_this_node_had_not_heard_of() {
     client.expect::<tx::CommitOk>().await;
     assert_eq!(depth(&broker, "late").await, 1);
 }
-
-#[tokio::test]
-async fn a_publisher_stops_inside_one_read_when_it_has_many_keys_in_flight() {
-    let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V4));
-    let mut client = Client::connect(&broker).await;
-    declare(&mut client, "q", &[("x-message-deduplication", FieldValue::Bool(true))]).await;
-    client.select_confirms().await;
-    fake.clear_log();
-    fake.hold();
-    for number in 0..5000 {
-        let headers = Some(table(&[("x-deduplication-header", FieldValue::I32(number))]));
-        client.publish_with("", "q", false, &BasicProperties { headers, ..BasicProperties::default() }, "m");
-    }
-    client.work();
-    while client.handler.wants_input() {
-        client.mail().await;
-    }
-    let in_flight: u32 = fake.log().iter().map(|submitted| submitted.blob.slot_count()).sum();
-    assert!((1000..=2048).contains(&in_flight), "{in_flight}");
-
-    fake.release();
-    while client.expect::<basic::Ack>().await.delivery_tag < 5000 {}
-    assert_eq!(depth(&broker, "q").await, 5000);
-}

@@ -80,7 +80,7 @@ impl Publishing {
             )));
         }
         self.was_wide = routed.route.is_wide();
-        if (self.was_wide || cx.shared.flow.has_keys) && !publish.transactional && !cx.shared.has_room() {
+        if self.was_wide && !publish.transactional && !cx.shared.has_room() {
             return Ok(Taken::Paused(Until::Room));
         }
         count_publish(cx, endpoint, publish, &routed);
@@ -191,7 +191,6 @@ impl Publishing {
             let chunk = endpoint.chunk(cx.shared, part.group);
             if !keys.is_empty() {
                 chunk.order_next_message();
-                cx.shared.flow.has_keys = true;
             }
             let cost_before = chunk.publish_cost;
             let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
