@@ -52,6 +52,15 @@ impl Session {
 
     /// Ends the session in all its groups, with the last chunk of each.
     pub(crate) fn end(&mut self, shared: &mut Shared) {
+        let count = self.waiting_publishes();
+        if count > 0 {
+            let connection = shared.client.serial();
+            tracing::warn!(
+                connection,
+                count,
+                "dropped unconfirmed messages that still waited when their connection ended"
+            );
+        }
         self.forget_backlog(shared);
         self.abandon_commit(shared);
         self.consuming.abandon_get(shared, &mut self.endpoint, self.declaring.operations.first());

@@ -30,14 +30,14 @@ impl Shared {
 impl Connection {
     /// Lets the channels that wait for room go on, as far as there is room.
     pub(super) fn use_room(&mut self, protocol: &mut impl Protocol) {
-        if self.shared.flow.waiting.is_empty() {
-            return;
+        while self.shared.has_room() && !self.shared.flow.waiting.is_empty() {
+            while self.shared.has_room()
+                && let Some(to) = self.shared.flow.waiting.pop_front()
+            {
+                self.with_channel(protocol, to, Session::unpause);
+            }
+            // A channel that ends makes room too, and no answer will come for it to wake the others.
+            self.end_lingering();
         }
-        while self.shared.has_room()
-            && let Some(to) = self.shared.flow.waiting.pop_front()
-        {
-            self.with_channel(protocol, to, Session::unpause);
-        }
-        self.end_lingering();
     }
 }

@@ -216,6 +216,11 @@ impl Session {
         shared.client.backlog_bytes -= bytes;
     }
 
+    /// Returns the number of publishes in the backlog.
+    pub(super) fn waiting_publishes(&self) -> usize {
+        self.backlog.iter().filter(|request| matches!(request, Request::Publish(_))).count()
+    }
+
     /// Discards the backlog.
     pub(crate) fn forget_backlog(&mut self, shared: &mut Shared) {
         self.backlog = VecDeque::new();

@@ -7,8 +7,8 @@ use std::{
 };
 
 use amqp10_codec::{
-    Attach, Begin, DeliveryState, DeliveryTag, Detach, Disposition, Encode, Error, Flow, Frame, FrameKind, Map, Open,
-    Outcome, Output, Performative, ProtocolHeader, Role, Source, TargetKind, Transfer, Value, sasl,
+    Attach, Begin, Close, DeliveryState, DeliveryTag, Detach, Disposition, Encode, Error, Flow, Frame, FrameKind, Map,
+    Open, Outcome, Output, Performative, ProtocolHeader, Role, Source, TargetKind, Transfer, Value, sasl,
 };
 use broker::{Broker, ProtocolConnection};
 use bytes::{Buf, Bytes, BytesMut};
@@ -213,6 +213,20 @@ impl Peer {
         transfer.delivery_id = Some(id);
         self.write(|out| out.put_transfer(0, &mut transfer, &mut message, usize::MAX).unwrap());
         id
+    }
+
+    /// Sends a settled message on each link and closes the connection, all in one write.
+    pub(crate) fn transfer_and_close(&mut self, handles: &[u32], message: &Bytes) {
+        let first_id = self.next_delivery;
+        self.write(|out| {
+            for (id, &handle) in (first_id..).zip(handles) {
+                let (delivery_id, delivery_tag) = (Some(id), DeliveryTag::new(&id.to_be_bytes()));
+                let mut transfer =
+                    Transfer { handle, delivery_id, delivery_tag, settled: Some(true), ..Transfer::default() };
+                out.put_transfer(0, &mut transfer, &mut message.clone(), usize::MAX).unwrap();
+            }
+            out.put_frame(FrameKind::Amqp, 0, &Close::default(), usize::MAX).unwrap();
+        });
     }
 
     /// Sends a message, and returns the name of its outcome, or the condition with which it is rejected.

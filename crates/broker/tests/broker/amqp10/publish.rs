@@ -1,11 +1,14 @@
 //! Targets, and the outcomes of published messages.
 
+use std::{sync::Arc, time::Duration};
+
 use amqp10_codec::{Attach, DeliveryTag, Error, Map, Source, Target, TargetKind, Transfer, Value};
 use broker::ProtocolConnection;
 use bytes::Bytes;
+use capabilities::DataFormat;
 
 use super::{Peer, addressed, data, source, start, symbols, target, with_properties};
-use crate::fake::Fake;
+use crate::{client::Client, fake::Fake, history::bind, log::Log};
 
 #[tokio::test]
 async fn links_are_refused_until_the_cluster_has_data_format_3() {
@@ -241,4 +244,51 @@ async fn routing_keys_that_do_not_fit_the_memory_are_refused() {
         ];
         assert_eq!(peer.publish(link, parts.concat().into()).await, outcome);
     }
+}
+
+/// Returns 20 links to an exchange with the queues `a`, `b` and `c`. One message is all that may be in flight.
+async fn links_with_little_room() -> (Arc<Fake>, Client, Peer, Vec<u32>) {
+    let (fake, broker) = Fake::start_with(|config| config.in_flight_bytes_max = 100);
+    fake.change(metadata::Command::adopt(DataFormat::V3));
+    let mut client = Client::connect(&broker).await;
+    for queue in ["a", "b", "c"] {
+        client.declare(queue).await;
+        bind(&mut client, "amq.fanout", queue, "").await;
+    }
+    let mut peer = Peer::connect(&broker).await;
+    let mut links = Vec::new();
+    for _ in 0..20 {
+        links.push(peer.sender(target("/exchanges/amq.fanout")).await);
+    }
+    (fake, client, peer, links)
+}
+
+#[tokio::test(start_paused = true)]
+async fn links_that_wait_for_room_when_their_connection_closes_lose_no_message() {
+    let (fake, mut client, mut peer, links) = links_with_little_room().await;
+    // On a node, a link has ended before its group answers.
+    fake.hold();
+    peer.transfer_and_close(&links, &data("m"));
+    let mailbox = Arc::clone(peer.server.client().mailbox());
+    while !peer.server.is_finished() {
+        tokio::time::timeout(Duration::from_secs(60), mailbox.arrived()).await.expect("no mail wakes the links");
+        peer.server.on_mail();
+        peer.server.flush(peer.now);
+    }
+    fake.release();
+    assert_eq!(client.declare("c").await.message_count, 20);
+}
+
+#[tokio::test]
+async fn messages_that_wait_for_room_when_their_task_ends_are_logged() {
+    let (fake, _client, mut peer, links) = links_with_little_room().await;
+    fake.hold();
+    peer.transfer_and_close(&[links[0]; 5], &data("m"));
+    let (log, _guard) = Log::start();
+    drop(peer);
+    let lines = log.lines();
+    assert!(
+        lines.iter().any(|line| line.contains("dropped unconfirmed messages") && line.contains("count=4")),
+        "{lines:?}"
+    );
 }
