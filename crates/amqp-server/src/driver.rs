@@ -254,6 +254,7 @@ impl Wire {
     fn read(&mut self, socket: &mut Socket) -> io::Result<()> {
         self.touch();
         self.input.is_cautious = !self.connection.client().may_read_in_bulk();
+        self.input.has_dense_keys = self.connection.client().has_dense_keys();
         match self.input.read(socket)? {
             // Nothing came, which is no sign of life.
             Read::Bytes(0) => {}

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 
 use crate::socket::{Read, Socket};
 
@@ -12,6 +12,9 @@ const READ_MIN: usize = 4 * 1024;
 const READ_MAX: usize = 256 * 1024;
 /// How much is read before it is acted on. What has come together is submitted together. Unit: bytes.
 const BATCH_BYTES: usize = 512 * 1024;
+/// The same for a publisher of small messages with deduplication keys. Flow control only stops the next read, and a full
+/// batch has 8,000 keys, behind which the other clients of their group would wait. Unit: bytes.
+const KEYED_BATCH_BYTES: usize = 64 * 1024;
 
 /// The receive buffer, and how much the next read asks for.
 #[derive(Debug)]
@@ -21,17 +24,25 @@ pub(crate) struct Input {
     read_bytes: usize,
     /// Set to read only a little at a time, as for a client that has not logged in.
     pub(crate) is_cautious: bool,
+    /// Set once the client has published a small message with a deduplication key.
+    pub(crate) has_dense_keys: bool,
 }
 
 impl Input {
     /// Returns an empty buffer, which has no memory yet.
     pub(crate) fn new() -> Self {
-        Input { buffer: BytesMut::new(), read_bytes: READ_MIN, is_cautious: true }
+        Input { buffer: BytesMut::new(), read_bytes: READ_MIN, is_cautious: true, has_dense_keys: false }
     }
 
     /// Returns how much is read before other connections get a turn. Unit: bytes.
     pub(crate) fn turn_bytes(&self) -> usize {
-        if self.is_cautious { READ_MIN } else { BATCH_BYTES }
+        if self.is_cautious {
+            READ_MIN
+        } else if self.has_dense_keys {
+            KEYED_BATCH_BYTES
+        } else {
+            BATCH_BYTES
+        }
     }
 
     /// Reads the bytes that have arrived, up to about those of one turn.
@@ -48,8 +59,8 @@ impl Input {
         while total < most {
             // The buffer's memory is used again when nobody holds slices of it any more.
             self.buffer.reserve(self.read_bytes);
-            let room = self.buffer.capacity() - self.buffer.len();
-            match socket.read_plain(&mut self.buffer) {
+            let room = most.min(self.buffer.capacity() - self.buffer.len());
+            match socket.read_plain(&mut (&mut self.buffer).limit(room)) {
                 Ok(0) => return Ok(Read::End),
                 Ok(count) => {
                     total += count;
@@ -81,5 +92,34 @@ impl Input {
         } else if count < self.read_bytes / 8 {
             self.read_bytes = (self.read_bytes / 2).max(READ_MIN);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::AsyncWriteExt,
+        net::{TcpListener, TcpStream},
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_publisher_of_keys_is_read_in_small_batches_though_the_buffer_is_large() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut socket = Socket::plain(listener.accept().await.unwrap().0);
+        let total = 8 * BATCH_BYTES;
+        let mut input =
+            Input { buffer: BytesMut::with_capacity(total), is_cautious: false, has_dense_keys: true, ..Input::new() };
+        let reading = async {
+            while input.buffer.len() < total {
+                socket.stream().readable().await.unwrap();
+                let before = input.buffer.len();
+                input.read(&mut socket).unwrap();
+                assert!(input.buffer.len() - before < 2 * KEYED_BATCH_BYTES);
+            }
+        };
+        tokio::join!(async { client.write_all(&vec![0; total]).await.unwrap() }, reading);
     }
 }

@@ -11,7 +11,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 use rustls::{ServerConfig, ServerConnection};
 use socket2::SockRef;
 use tokio::{
@@ -86,7 +86,7 @@ impl Socket {
     }
 
     /// Reads once into the free part of the buffer, without TLS.
-    pub(crate) fn read_plain(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+    pub(crate) fn read_plain(&mut self, buffer: &mut impl BufMut) -> io::Result<usize> {
         // Unlike `try_read_buf` this takes a short read to mean that the socket is empty, and saves the call that would find it so.
         // The driver waits for the socket by itself.
         match pin!(unconstrained(self.stream.read_buf(buffer))).poll(&mut Context::from_waker(Waker::noop())) {

@@ -87,6 +87,7 @@ pub struct Client {
     /// Only clients that have published are blocked by an alarm.
     pub(crate) has_published: bool,
     pub(crate) is_blocked: bool,
+    pub(crate) has_dense_keys: bool,
     pub(crate) is_closed: bool,
     /// The counts since the last flush.
     pub(crate) tally: Tally,
@@ -162,6 +163,7 @@ impl Client {
             backlog_bytes: 0,
             has_published: false,
             is_blocked: false,
+            has_dense_keys: false,
             is_closed: false,
             tally: Tally::default(),
             external: None,

@@ -45,6 +45,11 @@ impl Client {
         self.is_open && !self.is_blocked && !self.services.pressure().is_recovering()
     }
 
+    /// Returns whether it has published a small message with a deduplication key. A bulk read of those has thousands of keys.
+    pub fn has_dense_keys(&self) -> bool {
+        self.has_dense_keys
+    }
+
     /// Reserves memory for a large request before the login, from a budget that all clients share. Returns whether the
     /// client has it. Unit: bytes.
     pub fn reserve_for_login(&mut self, bytes: u32) -> bool {

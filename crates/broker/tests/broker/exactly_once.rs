@@ -245,3 +245,20 @@ async fn a_commit_reaches_a_queue_that_this_node_had_not_heard_of() {
     client.expect::<tx::CommitOk>().await;
     assert_eq!(depth(&broker, "late").await, 1);
 }
+
+#[tokio::test]
+async fn a_connection_is_marked_for_small_reads_by_its_first_small_message_with_a_key() {
+    let (fake, broker) = Fake::start();
+    fake.change(metadata::Command::adopt(DataFormat::V4));
+    let mut client = Client::connect(&broker).await;
+    declare(&mut client, "q", &[("x-message-deduplication", FieldValue::Bool(true))]).await;
+    client.publish("", "q", "m");
+    let headers = Some(table(&[("x-deduplication-header", FieldValue::I32(1))]));
+    let keyed = BasicProperties { headers, ..BasicProperties::default() };
+    client.publish_with("", "q", false, &keyed, &"m".repeat(1000));
+    client.work();
+    assert!(!client.handler.client().has_dense_keys());
+    client.publish_with("", "q", false, &keyed, "m");
+    client.work();
+    assert!(client.handler.client().has_dense_keys());
+}

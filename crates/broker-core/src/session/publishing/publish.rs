@@ -13,6 +13,9 @@ use super::{
 };
 use crate::{Holding, failure::Failure, statistics::Count, time_slice::ROUTING_STEPS};
 
+/// Deduplication keys count as dense in messages below this size. Unit: bytes.
+const DENSE_KEY_BYTES: usize = 512;
+
 /// How far a channel has come with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Taken {
@@ -191,6 +194,7 @@ impl Publishing {
             let chunk = endpoint.chunk(cx.shared, part.group);
             if !keys.is_empty() {
                 chunk.order_next_message();
+                cx.shared.client.has_dense_keys |= publish.properties.len() + publish.body.len() < DENSE_KEY_BYTES;
             }
             let cost_before = chunk.publish_cost;
             let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
