@@ -2,7 +2,7 @@
 //!
 //! Cargo identifies a workspace's crate by its relative path, and takes it for built if its files are older than the
 //! output. So the folder records which checkout built last. A task of another one waits until that checkout's tasks have
-//! ended, and then removes cargo's fingerprints of our crates. Third-party crates stay shared.
+//! ended, and then removes cargo's builds of our crates. Third-party crates stay shared.
 
 use std::{
     collections::BTreeSet,
@@ -71,7 +71,7 @@ fn try_claim(target: &Path, root: &Path, packages: impl FnOnce() -> Result<BTree
         }
         // Without an owner first, so that an interrupted change leaves the folder to nobody.
         fs::write(target.join(OWNER), "")?;
-        remove_fingerprints(target, &packages()?)?;
+        remove_builds(target, &packages()?)?;
         fs::write(target.join(OWNER), &identity)?;
     }
     lock.lock_shared().context("cannot lock the target folder")?;
@@ -102,7 +102,7 @@ fn own_packages(root: &Path) -> Result<BTreeSet<String>> {
 }
 
 /// Makes cargo rebuild these packages, in every profile and for every platform.
-fn remove_fingerprints(target: &Path, packages: &BTreeSet<String>) -> Result<()> {
+fn remove_builds(target: &Path, packages: &BTreeSet<String>) -> Result<()> {
     let mut profiles = folders(target)?;
     profiles.retain(|folder| !folder.ends_with(OWN_PROFILE));
     // The profiles of a build with `--target` are one level further down.
@@ -110,10 +110,10 @@ fn remove_fingerprints(target: &Path, packages: &BTreeSet<String>) -> Result<()>
         profiles.extend(folders(&platform)?);
     }
     for profile in profiles {
-        for unit in folders(&profile.join(".fingerprint"))? {
-            let name = unit.file_name().unwrap_or_default().to_string_lossy();
-            if name.rsplit_once('-').is_some_and(|(package, _hash)| packages.contains(package)) {
-                fs::remove_dir_all(&unit).with_context(|| format!("cannot remove {}", unit.display()))?;
+        for package in packages {
+            let builds = profile.join("build").join(package);
+            if builds.is_dir() {
+                fs::remove_dir_all(&builds).with_context(|| format!("cannot remove {}", builds.display()))?;
             }
         }
     }
@@ -197,8 +197,8 @@ mod tests {
         let target = folder.path().join("target");
         let [a, b] = ["a", "b"].map(|name| checkout(folder.path(), name));
         claim_toy(&target, &a).unwrap().unlock().unwrap();
-        let ours = ["dist/.fingerprint/toy-01", "aarch64-unknown-linux-gnu/dist/.fingerprint/toy-01"];
-        let others = ["dist/.fingerprint/toy-parser-01", "dist/.fingerprint/tokio-01"];
+        let ours = ["dist/build/toy/01", "aarch64-unknown-linux-gnu/dist/build/toy/01"];
+        let others = ["dist/build/toy-parser/01", "dist/build/tokio/01"];
         for unit in ours.iter().chain(&others) {
             fs::create_dir_all(target.join(unit)).unwrap();
         }

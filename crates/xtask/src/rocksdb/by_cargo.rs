@@ -23,7 +23,7 @@ pub(super) fn build(root: &Path, work: &Path) -> Result<PathBuf> {
     let mut command = cargo::command(root, &["build", "--package", "storage"])?;
     command.env("CARGO_TARGET_DIR", &target).env_remove("ROCKSDB_LIB_DIR").env_remove("ROCKSDB_STATIC");
     let mut build = command.spawn().context("cannot start cargo")?;
-    let builds = target.join("debug").join("build");
+    let builds = target.join("debug/build/librocksdb-sys");
     let mut progress = Progress::new(FILES);
     let status = loop {
         if let Some(status) = build.try_wait()? {
@@ -38,7 +38,7 @@ pub(super) fn build(root: &Path, work: &Path) -> Result<PathBuf> {
 
 /// Number of object files that the build script has made so far.
 fn objects(builds: &Path) -> u64 {
-    let outputs = entries(builds).into_iter().filter(|build| build.to_string_lossy().contains("librocksdb-sys"));
+    let outputs = entries(builds).into_iter();
     let is_object = |file: &PathBuf| file.extension().is_some_and(|extension| extension == "o");
     let counts = outputs.map(|build| entries(&build.join("out")).iter().filter(|file| is_object(file)).count());
     u64::try_from(counts.max().unwrap_or(0)).unwrap_or(u64::MAX)
@@ -66,7 +66,7 @@ mod tests {
     fn the_library_and_its_objects_are_found_among_the_outputs() {
         let folder = tempfile::tempdir().unwrap();
         assert_eq!((objects(folder.path()), newest(folder.path())), (0, None));
-        let out = folder.path().join("librocksdb-sys-1").join("out");
+        let out = folder.path().join("01").join("out");
         fs::create_dir_all(&out).unwrap();
         for file in ["a.o", "b.o", "bindings.rs", LIBRARY] {
             fs::write(out.join(file), "").unwrap();
