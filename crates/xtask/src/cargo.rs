@@ -36,20 +36,7 @@ const CLIPPY: &str = "clippy-driver";
 /// # Errors
 /// When the target folder cannot be named or locked, or `Cargo.lock` cannot be read.
 pub fn command(root: &Path, args: &[&str]) -> Result<Command> {
-    prepared(Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into())), root, args)
-}
-
-/// Prepares a cargo command as [`command`] does, with rustup's nightly compiler.
-///
-/// # Errors
-/// As [`command`].
-pub fn nightly(root: &Path, args: &[&str]) -> Result<Command> {
-    let mut rustup = Command::new("rustup");
-    rustup.args(["run", "nightly", "cargo"]);
-    prepared(rustup, root, args)
-}
-
-fn prepared(mut command: Command, root: &Path, args: &[&str]) -> Result<Command> {
+    let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     if args.first().is_none_or(|subcommand| !READ_ONLY.contains(subcommand)) {
         shared_target::claim(root)?;
     }

@@ -1,8 +1,6 @@
-//! `cargo xtask fuzz`: replays the corpora of all code that reads foreign bytes, and lets libFuzzer look for more
-//! inputs that break it.
+//! `cargo xtask fuzz`: lets libFuzzer look for inputs that break the code that reads foreign bytes, starting from the corpora.
 //!
-//! libFuzzer needs a nightly compiler, which instruments the code; nothing else has to be installed. The inputs that it
-//! finds go to the cache folder, never to the checkout.
+//! The inputs that libFuzzer finds go to the cache folder, never to the checkout.
 
 use std::{
     fs,
@@ -13,7 +11,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
-use crate::{cargo, paths, rocksdb, shell};
+use crate::{cargo, paths, shell};
 
 /// The manifest of the fuzz targets.
 pub const MANIFEST: &str = "cluster-tests/fuzz/Cargo.toml";
@@ -57,7 +55,7 @@ pub struct FuzzArgs {
     input: Option<PathBuf>,
 }
 
-/// Runs the targets that the command line names, or replays their corpora if there is no nightly compiler.
+/// Runs the targets that the command line names.
 ///
 /// # Errors
 /// When the build fails, or an input breaks a target.
@@ -70,12 +68,11 @@ pub fn run(args: &FuzzArgs) -> Result<()> {
         }
         targets.retain(|target| target == wanted);
     }
-    let Some(nightly) = Nightly::find()? else { return replay(&root) };
-    nightly.build(&root, &targets)?;
+    let fuzzer = Fuzzer::build(&root, &targets)?;
     if let (Some(input), [target]) = (&args.input, targets.as_slice()) {
-        return shell::run(nightly.target(target)?.arg(input));
+        return shell::run(fuzzer.target(target).arg(input));
     }
-    nightly.run(&root, &targets, &paths::cache()?.join("fuzz").join("corpus"), args.seconds, BY_CHANCE)
+    fuzzer.run(&root, &targets, &paths::cache()?.join("fuzz").join("corpus"), args.seconds, BY_CHANCE)
 }
 
 /// Runs libFuzzer for some seconds on each target, from the same start on every machine. The corpora are replayed by
@@ -84,20 +81,13 @@ pub fn run(args: &FuzzArgs) -> Result<()> {
 /// # Errors
 /// When the build fails, or an input breaks a target.
 pub fn bounded(root: &Path) -> Result<()> {
-    let Some(nightly) = Nightly::find()? else { return Ok(()) };
     let targets = targets(root)?;
-    nightly.build(root, &targets)?;
+    let fuzzer = Fuzzer::build(root, &targets)?;
     let found = paths::cache()?.join("fuzz").join("bounded");
     if found.exists() {
         fs::remove_dir_all(&found).with_context(|| format!("cannot remove {}", found.display()))?;
     }
-    nightly.run(root, &targets, &found, TEST_SECONDS, TEST_SEED)
-}
-
-/// Runs the targets on every file of the corpora, and on changed copies of it, with the usual compiler.
-fn replay(root: &Path) -> Result<()> {
-    rocksdb::ensure(root)?;
-    shell::run(cargo::for_tests(root, "test")?.args(["--test", "replay"]))
+    fuzzer.run(root, &targets, &found, TEST_SECONDS, TEST_SEED)
 }
 
 /// The names of all targets.
@@ -110,37 +100,30 @@ fn targets(root: &Path) -> Result<Vec<String>> {
     Ok(targets)
 }
 
-/// The nightly compiler that rustup has.
-struct Nightly {
-    /// The platform that the compiler runs on. It is passed as `--target` although it is the default, since cargo then
-    /// does not instrument build scripts.
-    host: String,
+/// The targets, compiled with libFuzzer's instrumentation.
+struct Fuzzer {
+    /// The folder with their programs.
+    folder: PathBuf,
 }
 
-impl Nightly {
-    /// Looks for the compiler; if there is none, prints how to install it and returns `None`.
-    fn find() -> Result<Option<Nightly>> {
-        let list =
-            shell::which("rustup").map(|rustup| shell::capture(Command::new(rustup).args(["toolchain", "list"])));
-        let Some(host) = list.transpose()?.as_deref().and_then(host) else {
-            println!("skipped: libFuzzer needs a nightly compiler (rustup toolchain install nightly)");
-            return Ok(None);
-        };
-        Ok(Some(Nightly { host }))
-    }
-
-    fn build(&self, root: &Path, targets: &[String]) -> Result<()> {
+impl Fuzzer {
+    fn build(root: &Path, targets: &[String]) -> Result<Self> {
+        let host = shell::capture(Command::new("rustc").args(["--print", "host-tuple"]))?;
         let mut args = vec!["build", "--profile", "fuzz", "--locked", "--package", "fuzz", "--features", "libfuzzer"];
-        args.extend(["--target", &self.host]);
+        // With a target, even the default one, cargo does not instrument build scripts.
+        args.extend(["--target", host.trim()]);
         args.extend(targets.iter().flat_map(|target| ["--bin", target]));
-        shell::run(cargo::nightly(root, &args)?.env("RUSTFLAGS", FLAGS.join(" ")))
+        let mut build = cargo::command(root, &args)?;
+        // The stable compiler ships the sanitizer, but its flag is unstable. A nightly may be too old for the workspace.
+        shell::run(build.env("RUSTC_BOOTSTRAP", "1").env("RUSTFLAGS", FLAGS.join(" ")))?;
+        Ok(Fuzzer { folder: paths::target()?.join(host.trim()).join("fuzz") })
     }
 
-    fn target(&self, name: &str) -> Result<Command> {
-        let mut command = Command::new(paths::target()?.join(&self.host).join("fuzz").join(name));
+    fn target(&self, name: &str) -> Command {
+        let mut command = Command::new(self.folder.join(name));
         // Nothing here can leak but what is meant to live as long as the process.
         command.env("ASAN_OPTIONS", "detect_leaks=0").arg(format!("-timeout={INPUT_SECONDS_MAX}"));
-        Ok(command)
+        command
     }
 
     /// Runs each target for some seconds, beginning with libFuzzer's `seed`. New inputs go to a folder per target below
@@ -153,7 +136,7 @@ impl Nightly {
             for folder in [&folder, &crashes] {
                 fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
             }
-            let mut command = self.target(target)?;
+            let mut command = self.target(target);
             command.arg(format!("-artifact_prefix={}/", crashes.display()));
             let limits = [format!("-max_total_time={seconds}"), format!("-max_len={INPUT_BYTES_MAX}")];
             command.args(limits).arg(format!("-seed={seed}"));
@@ -174,12 +157,6 @@ impl Nightly {
     }
 }
 
-/// Finds the platform of the nightly compiler in rustup's list.
-fn host(list: &str) -> Option<String> {
-    let mut names = list.lines().filter_map(|line| line.split_whitespace().next());
-    names.find_map(|name| name.strip_prefix("nightly-")).map(str::to_owned)
-}
-
 /// Finds the summary in libFuzzer's output, such as `Done 1000 runs in 11 second(s)`.
 fn summary(text: &str) -> Option<&str> {
     text.lines().rev().find(|line| line.starts_with("Done "))
@@ -193,13 +170,6 @@ fn artifact(text: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_nightly_compiler_is_found_among_others() {
-        let list = "stable-x86_64-unknown-linux-gnu (active, default)\nnightly-x86_64-unknown-linux-gnu (installed)\n";
-        assert_eq!(host(list).as_deref(), Some("x86_64-unknown-linux-gnu"));
-        assert_eq!(host("stable-aarch64-apple-darwin (default)\n"), None);
-    }
 
     #[test]
     fn what_a_run_says_is_found() {

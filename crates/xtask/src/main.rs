@@ -50,7 +50,7 @@ enum Task {
     Sim(sim::SimArgs),
     /// The Helm chart: what it renders, and its pods as processes of this machine
     Chart(chart::ChartArgs),
-    /// Everything that reads foreign bytes: the corpora, then libFuzzer
+    /// Runs libFuzzer on everything that reads foreign bytes
     Fuzz(fuzz::FuzzArgs),
 }
 
