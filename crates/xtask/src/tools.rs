@@ -21,9 +21,9 @@ pub(crate) struct Tool {
 /// Makes the package for Debian.
 pub(crate) const DEB: Tool = Tool { name: "cargo-deb", version: "3.8.0" };
 /// Checks dependencies.
-pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.21.0" };
+pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.22.3" };
 /// Compares the API of a crate with that of a release.
-pub(crate) const SEMVER_CHECKS: Tool = Tool { name: "cargo-semver-checks", version: "0.46.0" };
+pub(crate) const SEMVER_CHECKS: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
 
 impl Tool {
     /// Installs the program if it is missing, and returns its path.
@@ -51,21 +51,20 @@ impl Tool {
 
 /// A program from conda-forge in a fixed version.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CondaTool<'a> {
-    pub(crate) name: &'a str,
-    pub(crate) package: &'a str,
-    pub(crate) version: &'a str,
+pub(crate) struct CondaTool {
+    name: &'static str,
+    package: &'static str,
+    version: &'static str,
 }
 
 /// Checks the workflows of GitHub Actions.
-pub(crate) const ACTIONLINT: CondaTool<'_> = CondaTool { name: "actionlint", package: "actionlint", version: "1.7.12" };
+pub(crate) const ACTIONLINT: CondaTool = CondaTool { name: "actionlint", package: "actionlint", version: "1.7.12" };
 /// Runs Compose files.
-pub(crate) const COMPOSE: CondaTool<'_> =
-    CondaTool { name: "docker-compose", package: "docker-compose", version: "5.5.1" };
+pub(crate) const COMPOSE: CondaTool = CondaTool { name: "docker-compose", package: "docker-compose", version: "5.5.1" };
 /// Packs the chart.
-pub(crate) const HELM: CondaTool<'_> = CondaTool { name: "helm", package: "kubernetes-helm", version: "4.2.0" };
+pub(crate) const HELM: CondaTool = CondaTool { name: "helm", package: "kubernetes-helm", version: "4.2.0" };
 
-impl CondaTool<'_> {
+impl CondaTool {
     /// Installs the program if it is missing, and returns its path. Without micromamba, one on `PATH` is used.
     pub(crate) fn program(self) -> Result<PathBuf> {
         let CondaTool { name, package, version } = self;

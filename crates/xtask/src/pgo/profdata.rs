@@ -8,12 +8,12 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{shell, tools::CondaTool};
+use crate::shell;
 
 const PROGRAM: &str = "llvm-profdata";
 
 /// Returns the program of rustup's component `llvm-tools`, or else the first on `PATH` that has the version of rustc's LLVM.
-/// Without either, it installs conda-forge's.
+/// Without either, it installs the component.
 ///
 /// # Errors
 /// When there is none. The error tells how to get it.
@@ -25,13 +25,16 @@ pub(super) fn find(root: &Path) -> Result<PathBuf> {
     let major = llvm_major(&rustc(&["-vV"])?).context("rustc does not name the version of its LLVM")?;
     let component = Path::new(rustc(&["--print", "target-libdir"])?.trim()).with_file_name("bin");
     let path = env::var_os("PATH").unwrap_or_default();
-    let mut candidates = candidates([component].into_iter().chain(env::split_paths(&path)), major);
+    let mut candidates = candidates([component.clone()].into_iter().chain(env::split_paths(&path)), major);
     if let Some(program) = candidates.find(|program| major_of(program) == Some(major)) {
         return Ok(program);
     }
+    // Debian and conda-forge get a new LLVM later than rustc does.
     let advice = || format!("there is no {PROGRAM} of LLVM {major}; run `rustup component add llvm-tools`");
-    let tool = CondaTool { name: PROGRAM, package: "llvm-tools", version: &major.to_string() };
-    let program = tool.program().with_context(advice)?;
+    println!("installing rustup's llvm-tools, once on this machine");
+    shell::quiet(Command::new("rustup").current_dir(root).args(["component", "add", "llvm-tools"]))
+        .with_context(advice)?;
+    let program = component.join(PROGRAM);
     ensure!(major_of(&program) == Some(major), advice());
     Ok(program)
 }
