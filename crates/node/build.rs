@@ -24,6 +24,8 @@ fn main() {
 /// Links a file as an object, since the linker would leave out a library that nothing refers to.
 fn link(source: &str, build: &mut cc::Build) {
     println!("cargo::rerun-if-changed={source}");
+    // Debian's cross compiler for Arm does not know this name of the standard, but accepts the files.
+    build.flag_if_supported("-std=c23");
     for object in build.file(source).compile_intermediates() {
         println!("cargo::rustc-link-arg={}", object.display());
     }

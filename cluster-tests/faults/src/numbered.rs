@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, net::SocketAddr, ops::Range, sync::LazyLock, ti
 
 use amqp_codec::{Method, methods::basic};
 use anyhow::{Context, Result, bail, ensure};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use types::FieldTable;
 
 use crate::amqp::{ANSWER_TIME_MAX, Client, Incoming};
@@ -17,7 +17,7 @@ const WINDOW: u16 = 4000;
 /// The padding of bodies. It is random, so that a backlog cannot be compressed.
 pub(crate) static PADDING: LazyLock<Vec<u8>> = LazyLock::new(|| {
     let mut padding = vec![0; 1024 * BODY_BYTES];
-    StdRng::seed_from_u64(0).fill(&mut *padding);
+    StdRng::seed_from_u64(0).fill(&mut padding);
     padding
 });
 

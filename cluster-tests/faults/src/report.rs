@@ -49,7 +49,7 @@ fn worst(outcome: &Outcome) -> Option<(Duration, Option<Duration>, Duration)> {
 
 fn table(outcomes: &[Outcome]) -> String {
     let mut table = Table::new();
-    table.load_preset(ASCII_MARKDOWN);
+    table.load_style(ASCII_MARKDOWN);
     table.set_header([
         "scenario",
         "faults",

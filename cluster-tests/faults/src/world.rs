@@ -24,7 +24,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use self::{
     disk::{Disk, Freeze},
@@ -523,7 +523,7 @@ impl World {
         ensure!(!self.is_running(number), "node{number} runs");
         let path = self.file(number, name)?.with_context(|| format!("no file {name}"))?;
         let mut noise = vec![0; bytes];
-        StdRng::seed_from_u64(seed).fill(&mut *noise);
+        StdRng::seed_from_u64(seed).fill(&mut noise);
         let end = without_filler(&fs::read(&path)?).len();
         let file = fs::OpenOptions::new().write(true).open(path)?;
         file.write_all_at(&noise, end.try_into()?).context("cannot write to a node's file")

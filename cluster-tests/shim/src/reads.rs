@@ -42,8 +42,14 @@ failing_read!(pread(file: c_int, to: *mut c_void, bytes: size_t, offset: off_t) 
 failing_read!(pread64(file: c_int, to: *mut c_void, bytes: size_t, offset: off64_t) -> ssize_t, file, -1);
 // `std::fs::copy` uses this one.
 failing_read!(
-    copy_file_range(file: c_int, at: *mut loff_t, to: c_int, to_at: *mut loff_t, bytes: size_t, flags: c_uint)
-        -> ssize_t,
+    copy_file_range(
+        file: c_int,
+        at: *mut loff_t,
+        to: c_int,
+        to_at: *mut loff_t,
+        bytes: size_t,
+        flags: c_uint,
+    ) -> ssize_t,
     file,
     -1
 );

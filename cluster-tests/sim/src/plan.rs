@@ -14,7 +14,7 @@ pub(crate) mod swarm;
 use std::time::Duration;
 
 use capabilities::DataFormat;
-use rand::{Rng, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue, ShortStr};
 
 pub(crate) use self::{

@@ -136,12 +136,12 @@ proptest! {
             let found = table::find_raw(&bytes, &wanted).unwrap();
             prop_assert_eq!(&found.map(|value| value.map(|value| value.decode())), &expected);
             let in_view = view.find_headers(&wanted).unwrap();
-            prop_assert_eq!(in_view.map(|value| value.map(|value| value.decode())), expected.clone());
+            prop_assert_eq!(&in_view.map(|value| value.map(|value| value.decode())), &expected);
             for (value, expected) in found.iter().zip(&expected) {
                 let Some((value, expected)) = value.as_ref().zip(expected.as_ref()) else { continue };
                 prop_assert_eq!(value.as_i64(), expected.as_i64());
                 let items = value.items().map(|items| items.map(|item| item.decode()).collect());
-                prop_assert_eq!(items.map(FieldValue::Array), Some(expected.clone()).filter(|_| value.tag() == b'A'));
+                prop_assert_eq!(items.map(FieldValue::Array), (value.tag() == b'A').then(|| expected.clone()));
             }
         }
     }

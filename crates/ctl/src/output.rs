@@ -81,7 +81,7 @@ pub(crate) fn widths(items: &[Value], columns: &[Column]) -> Vec<usize> {
 
 fn filled(items: &[Value], columns: &[Column]) -> Table {
     let mut table = Table::new();
-    table.load_preset(presets::UTF8_FULL_CONDENSED).set_header(columns.iter().map(|column| &column.title));
+    table.load_style(presets::UTF8_FULL_CONDENSED).set_header(columns.iter().map(|column| &column.title));
     for item in items {
         table.add_row(columns.iter().map(|column| visible(&text(look_up(item, &column.path)))));
     }

@@ -282,7 +282,7 @@ pub(crate) fn receipts_id<'a>(machine: &'a Machine, cluster_id: &'a str) -> &'a 
 }
 
 fn sha256(text: &str) -> String {
-    format!("{:x}", Sha256::digest(text))
+    hex::encode(Sha256::digest(text))
 }
 
 /// Returns a hash that is the same on all nodes and in all versions.

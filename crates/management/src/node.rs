@@ -191,7 +191,7 @@ impl Topology for Node {
     }
 
     fn cluster_id(&self) -> String {
-        self.replication.cluster_id().iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(self.replication.cluster_id())
     }
 
     fn cluster(&self) -> ClusterView {

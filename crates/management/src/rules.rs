@@ -21,7 +21,7 @@ use crate::{
 const ERROR_BYTES_MAX: usize = 64 * 1024;
 
 /// Smallest answer that is compressed: below it fits into one packet as it is. Unit: bytes.
-const COMPRESSED_BYTES_MIN: u16 = 1024;
+const COMPRESSED_BYTES_MIN: u64 = 1024;
 
 /// What each answer under `/api` says of itself, as in RabbitMQ.
 const API_HEADERS: [(header::HeaderName, HeaderValue); 2] = [

@@ -15,7 +15,7 @@ static const struct {
     {"popcnt", bit_POPCNT}, {"cx16", bit_CMPXCHG16B}, {"pclmulqdq", bit_PCLMUL},
 };
 
-__attribute__((constructor(101))) static void check_cpu(void) {
+[[gnu::constructor(101)]] static void check_cpu() {
     unsigned eax, ebx, ecx, edx, missing = 0;
     __cpuid(1, eax, ebx, ecx, edx);
     for (unsigned i = 0; i < sizeof FEATURES / sizeof *FEATURES; i++) {

@@ -346,7 +346,7 @@ fn headline(args: &RunArgs) -> String {
 
 fn table(header: &[&str]) -> Table {
     let mut table = Table::new();
-    table.load_preset(UTF8_FULL_CONDENSED);
+    table.load_style(UTF8_FULL_CONDENSED);
     table.set_header(header.to_vec());
     table
 }

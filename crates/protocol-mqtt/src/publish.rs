@@ -185,7 +185,7 @@ impl MqttConnection {
                     kind,
                     id,
                     reason: error.reason,
-                    properties: self.wire.explain(Some(&*error).filter(|_| !self.wire.is_terse), 1),
+                    properties: self.wire.explain((!self.wire.is_terse).then_some(&*error), 1),
                 },
             };
             if kind == AckKind::PubAck {

@@ -14,7 +14,7 @@ use crate::{
 /// The client's source. The task writes it to the target folder, so that a reader finds what was run.
 const SCRIPT: &str = include_str!("../assets/demo.py");
 /// The client's only dependency.
-const PIKA: &str = "pika==1.3.2";
+const PIKA: &str = "pika==1.5.2";
 /// How many messages are published.
 const MESSAGES: u64 = 20_000;
 /// The longest time without confirms that is accepted when a leader is killed. Unit: seconds.
@@ -86,7 +86,7 @@ fn restart(cluster: &Cluster) -> Result<()> {
 
 fn table(outcome: &Outcome) -> Table {
     let mut table = Table::new();
-    table.load_preset(UTF8_BORDERS_ONLY);
+    table.load_style(UTF8_BORDERS_ONLY);
     let mut row = |what: &str, value: String| {
         table.add_row([what.to_owned(), value]);
     };

@@ -4,7 +4,7 @@ use std::{net::SocketAddr, thread, time::Duration};
 
 use amqp_codec::BasicProperties;
 use anyhow::Result;
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use test_streams::bank::{DEDUPLICATION_HEADER, Kind, Ledger, Message};
 use types::{FieldValue, ShortStr};
 

@@ -12,7 +12,7 @@ use amqp_codec::{
     methods::{basic, tx},
 };
 use anyhow::{Error, Result};
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use test_streams::bank::{Delivery, Message, Outcome, Queue, Session, Worker};
 use types::ShortStr;
 

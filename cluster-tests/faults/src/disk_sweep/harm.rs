@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, fmt, fs, os::unix::fs::FileExt, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 
 use super::files::{Family, File, Files, Kind};
 use crate::world::{World, without_filler};

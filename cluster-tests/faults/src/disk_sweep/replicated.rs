@@ -2,7 +2,7 @@
 //! replicas again by itself.
 
 use anyhow::{Context, Result, ensure};
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 
 use super::{
     Harm, Kind,

@@ -97,7 +97,7 @@ fn round(stage: &mut Stage, bank: &mut Bank, what: &str, fault: Fault) -> Result
     stage.fault(format!("node{node} {what}"), None, |stage| {
         let api = stage.world.api(node);
         let mut ordered = Vec::new();
-        for queue in QUEUES.choose_multiple(&mut stage.rng, MOVES) {
+        for queue in QUEUES.sample(&mut stage.rng, MOVES) {
             let from = api.group_of(queue.name)?;
             let others: Vec<u32> = api.shards()?.iter().map(|group| group.id).filter(|id| *id != from).collect();
             let to = *others.choose(&mut stage.rng).context("there is only one group")?;

@@ -44,7 +44,7 @@ struct Times {
 fn run(stage: &mut Stage) -> Result<()> {
     loop {
         for count in [2, 3] {
-            let lost: Vec<usize> = stage.world.all().choose_multiple(&mut stage.rng, count).copied().collect();
+            let lost: Vec<usize> = stage.world.all().sample(&mut stage.rng, count).copied().collect();
             disaster(stage, &lost).with_context(|| format!("after the loss of nodes {lost:?}"))?;
             replace(stage, &lost)?;
         }

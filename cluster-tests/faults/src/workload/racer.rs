@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Instant};
 
 use amqp_codec::{Method, methods::basic};
 use anyhow::{Context, Result, bail};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use types::FieldTable;
 
 use super::{Seat, TURN, consumer};

@@ -8,7 +8,7 @@ use amqp10_client::Payload;
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use queue::StreamStart;
-use rand::Rng;
+use rand::RngExt;
 use replication::{
     Backup, BackupError, RequestHandlers,
     restore::{self, Contents},

@@ -8,7 +8,7 @@ mod publisher;
 use std::{sync::Arc, time::Duration};
 
 use capabilities::DataFormat;
-use rand::{Rng, SeedableRng, rngs::SmallRng};
+use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use replication::Metadata;
 use test_streams::bank::{Argument, QUEUES, Queue, Worker};
 use tokio::{task::spawn_local, time::sleep};

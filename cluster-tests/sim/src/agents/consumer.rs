@@ -4,7 +4,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use amqp_codec::methods::{Method, basic, tx};
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 
 use super::{AGAIN, Agent, fanout};
 use crate::{

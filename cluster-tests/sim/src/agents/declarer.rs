@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use amqp_codec::methods::{Method, basic, queue};
-use rand::Rng;
+use rand::RngExt;
 use types::FieldTable;
 
 use super::{

@@ -6,7 +6,7 @@ mod operator;
 use std::time::Duration;
 
 use amqp_codec::methods::{Method, basic};
-use rand::Rng;
+use rand::RngExt;
 use tokio::{task::spawn_local, time::sleep};
 
 pub(crate) use self::operator::recover;

@@ -9,7 +9,7 @@ use amqp_codec::{
     BasicProperties,
     methods::{Method, basic, queue, tx},
 };
-use rand::Rng;
+use rand::RngExt;
 use types::{FieldTable, FieldValue};
 
 use super::{AGAIN, Agent};

@@ -14,7 +14,7 @@ use archive::{
 };
 use bytes::Bytes;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use replication::RequestHandlers;
 use storage::LogStore;
 use tokio::time::sleep;

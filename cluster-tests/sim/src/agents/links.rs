@@ -8,7 +8,7 @@ use amqp_codec::{
     BasicProperties,
     methods::{Method, basic},
 };
-use rand::Rng;
+use rand::RngExt;
 use tokio::{task::spawn_local, time::sleep};
 
 use super::{AGAIN, Agent, publisher::UNCONFIRMED_MAX};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use capabilities::DataFormat;
 use metadata::Replicas;
 use rand::{
-    Rng,
+    RngExt,
     seq::{IndexedRandom, IteratorRandom},
 };
 use replication::{Groups, Metadata, MoveTarget, Replication};

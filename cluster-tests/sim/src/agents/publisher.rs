@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use amqp_codec::methods::Method;
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 
 use super::{AGAIN, Agent};
 use crate::{

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use capabilities::{Capability, DataFormat};
 use metadata::{Command, PutGlobalParameter, senders::KEY_PREFIX};
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 use replication::Metadata;
 use test_streams::{Client, Error, Workload};
 use tokio::{task::spawn_local, time::sleep};

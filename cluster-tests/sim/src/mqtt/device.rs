@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::BytesMut;
 use mqtt_codec::{Connect, Packet, Properties, Property, Qos, Reason, Version, Will, properties::Value};
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 
 use super::{
     Context, Stage, client_id,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mqtt_codec::{Ack, AckKind, Packet, Publish, Qos, Reason};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Context, Stage, device::Role, ledger::Ledger, subscriber, watcher};
 use crate::oracle::Verdict;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use mqtt_codec::{Ack, AckKind, Options, Packet, Properties, Qos, Reason};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{
     Context, Stage,

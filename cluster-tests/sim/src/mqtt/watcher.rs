@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mqtt_codec::{Ack, AckKind, Packet, Qos, Reason};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{
     Context, Stage,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand::{
-    Rng, SeedableRng,
+    RngExt, SeedableRng,
     rngs::SmallRng,
     seq::{IndexedRandom, SliceRandom},
 };

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use rand::{Rng, rngs::SmallRng, seq::IndexedRandom};
+use rand::{RngExt, rngs::SmallRng, seq::IndexedRandom};
 
 use super::{Fault, Plan};
 use crate::expectations::Expectation;

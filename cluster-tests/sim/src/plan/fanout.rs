@@ -1,6 +1,6 @@
 //! Draws the wide fan-out of a run, from random numbers of its own, so that the rest of a seed's plan stays the same.
 
-use rand::{Rng, SeedableRng, rngs::SmallRng};
+use rand::{RngExt, SeedableRng, rngs::SmallRng};
 
 /// Makes these random numbers differ from the others of the same seed.
 const FANOUT: u64 = 0x6661_6e2d_6f75_7421;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rand::{Rng, SeedableRng, rngs::SmallRng};
+use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use types::{FieldTable, FieldValue, ShortStr};
 
 /// Makes these random numbers differ from the others of the same seed.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use metadata::Quota;
-use rand::{Rng, SeedableRng, rngs::SmallRng};
+use rand::{RngExt, SeedableRng, rngs::SmallRng};
 
 use super::{Fault, Plan};
 use crate::swarm::{

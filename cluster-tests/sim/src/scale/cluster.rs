@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context, Result, anyhow, ensure};
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use replication::{Checkpoints, Clock, Config, Environment, Founder, Timers};
 use storage::sim::{SimStore, SyncMode};
 use telemetry::Shutdown;

@@ -4,7 +4,7 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use amqp_codec::methods::{Method, basic};
 use anyhow::Result;
-use rand::Rng;
+use rand::RngExt;
 use replication::Checkpoints;
 use tokio::{task::spawn_local, time::Instant};
 use types::{FieldTable, GroupId};

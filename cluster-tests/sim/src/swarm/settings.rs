@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::{STREAM_ARGUMENTS, policy_keys, queue_arguments};
-use rand::{Rng, rngs::SmallRng, seq::IndexedRandom};
+use rand::{RngExt, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue};
 
 use crate::client::short;

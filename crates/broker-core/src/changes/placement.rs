@@ -2,7 +2,7 @@
 
 use capabilities::Capability;
 use metadata::{DeclareQueue, LeaderLocator, Machine, QueueSettings, QueueType, Replicas};
-use rand::Rng;
+use rand::RngExt;
 use replication::Groups;
 use types::GroupId;
 

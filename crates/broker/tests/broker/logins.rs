@@ -9,7 +9,7 @@ use amqp_codec::{Method, ReplyCode, methods::connection};
 use aws_lc_rs::pbkdf2;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use broker::{AdminError, Broker, ClientCertificate, Secured, passwords};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use metadata::{Command, HashAlgorithm, PasswordHash, PutUser};
 use sha2::{Digest, Sha256};
 

@@ -87,7 +87,7 @@ fn json_rows(keys: &[Key], items: &[Value]) -> String {
 
 fn pretty(keys: &[Key], items: &[Value]) -> String {
     let mut table = Table::new();
-    table.load_preset(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
+    table.load_style(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(keys.iter().map(|key| key.name));
     for item in items {
         table.add_row(keys.iter().map(|key| cell(&key.of(item))));

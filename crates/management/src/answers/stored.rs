@@ -55,5 +55,5 @@ pub(crate) fn messages(blob: Bytes) -> BTreeMap<u64, Item> {
 }
 
 pub(crate) fn item(bytes: &[u8], about: Value) -> Item {
-    Item { hash: format!("{:x}", Sha256::digest(bytes)), about }
+    Item { hash: hex::encode(Sha256::digest(bytes)), about }
 }

@@ -104,7 +104,7 @@ impl Definitions {
                 checked(content, file.strict).map_err(|why| DefinitionsError::new(&path, Cause::Wrong(why)))?;
             documents.push(Document { path, content });
         }
-        let hash: String = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        let hash = hex::encode(hash.finalize());
         Ok(Definitions { file, documents, hash: Value::String(hash).to_string() })
     }
 

@@ -147,5 +147,5 @@ pub(super) fn hash_of(arguments: &FieldTable) -> String {
     }
     let mut encoded = BytesMut::new();
     put_table(&mut encoded, arguments);
-    format!("{:x}", Sha256::digest(&encoded))
+    hex::encode(Sha256::digest(&encoded))
 }

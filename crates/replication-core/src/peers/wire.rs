@@ -340,8 +340,8 @@ fn pairs(ranges: &[SlotRange]) -> Vec<u32> {
 }
 
 fn ranges(pairs: &[u32]) -> Option<Vec<SlotRange>> {
-    let pairs = pairs.chunks_exact(2);
-    pairs.remainder().is_empty().then(|| pairs.map(|pair| SlotRange { first: pair[0], count: pair[1] }).collect())
+    let (pairs, []) = pairs.as_chunks() else { return None };
+    Some(pairs.iter().map(|&[first, count]| SlotRange { first, count }).collect())
 }
 
 fn refusal_code(refusal: Refusal) -> u32 {

@@ -26,7 +26,7 @@ const ROWS: [Row; 6] = [
 pub(super) fn render(series: &[Series], comparison: &str) -> Option<String> {
     let is_compared = comparison.contains(" : ");
     let mut table = Table::new();
-    table.load_preset(ASCII_MARKDOWN);
+    table.load_style(ASCII_MARKDOWN);
     let ratio = is_compared.then_some("Ratio (range of the rounds)");
     table.set_header(["Load", "Result"].into_iter().chain(comparison.split(" : ")).chain(ratio));
     for (name, load, unit, figure) in ROWS {

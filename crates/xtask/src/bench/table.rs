@@ -35,7 +35,7 @@ pub(super) const TABLES: [&[Column]; 4] = [
 pub(super) fn render(series: &[Series], comparison: &str) -> String {
     let render = |columns: &[Column]| {
         let mut table = Table::new();
-        table.load_preset(ASCII_MARKDOWN);
+        table.load_style(ASCII_MARKDOWN);
         table.set_header(std::iter::once(comparison).chain(columns.iter().map(|(title, ..)| *title)));
         for one in series {
             let cells: Vec<_> = columns.iter().map(|(_, figure, decimals)| cell(one, *figure, *decimals)).collect();
@@ -54,7 +54,7 @@ pub(super) fn render(series: &[Series], comparison: &str) -> String {
 fn references(series: &[Series], comparison: &str) -> Option<String> {
     let names: BTreeSet<&str> = series.iter().flat_map(|one| one.references.keys().map(String::as_str)).collect();
     let mut table = Table::new();
-    table.load_preset(ASCII_MARKDOWN);
+    table.load_style(ASCII_MARKDOWN);
     table.set_header(["Load", "Median"].into_iter().chain(comparison.split(" : ")).chain(names.iter().copied()));
     for one in series.iter().filter(|one| !one.references.is_empty()) {
         for (title, figure, decimals) in TABLES[..2].iter().flat_map(|columns| &columns[..2]) {

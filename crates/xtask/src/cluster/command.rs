@@ -162,7 +162,7 @@ fn print_status(cluster: &Cluster) -> Result<()> {
     let file = ClusterFile::read(cluster.spec())?;
     ensure!(file.is_some(), "no cluster is up: cargo xtask cluster up");
     let mut table = Table::new();
-    table.load_preset(UTF8_BORDERS_ONLY).set_header(["node", "pid", "alive", "ready", "amqp", "http", "peer"]);
+    table.load_style(UTF8_BORDERS_ONLY).set_header(["node", "pid", "alive", "ready", "amqp", "http", "peer"]);
     let is_secure = cluster.is_secure()?;
     if is_secure {
         table.set_header(["node", "pid", "alive", "ready", "amqp", "http", "peer (TLS)", "amqps", "https"]);

@@ -45,7 +45,7 @@ pub(super) fn render(outcomes: &[Outcome], planned: usize, elapsed: Duration) ->
 
 fn table(outcomes: &[Outcome]) -> Table {
     let mut table = Table::new();
-    table.load_preset(ASCII_MARKDOWN).set_header(["step", "passed", "failed", "skipped", "seconds", "CPU seconds"]);
+    table.load_style(ASCII_MARKDOWN).set_header(["step", "passed", "failed", "skipped", "seconds", "CPU seconds"]);
     for Outcome { name, tally, elapsed, error, is_from_earlier_run, .. } in outcomes {
         let name = if *is_from_earlier_run { format!("{name} {EARLIER}") } else { name.clone() };
         let failed = tally.failed.len().max(error.is_some().into());

@@ -10,7 +10,7 @@ use amqp10_client::{
     Delivery, Error, Event, LinkId, Payload, Settling,
     codec::{Map, Modified, Outcome, Role, Value},
 };
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 
 use crate::{
     agents::Agent,

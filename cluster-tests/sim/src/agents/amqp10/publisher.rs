@@ -6,7 +6,7 @@ use amqp10_client::{
     Error, Event, Header, Settling,
     codec::{Outcome, Role},
 };
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 
 use crate::{
     agents::{Agent, publisher::UNCONFIRMED_MAX},

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use amqp_codec::methods::{Method, queue};
-use rand::Rng;
+use rand::RngExt;
 use replication::{Replication, RequestHandlers};
 use test_streams::bank::{Kind, QUEUES};
 use tokio::time::{Instant, sleep};

@@ -4,7 +4,7 @@ use amqp_codec::{
     BasicProperties,
     methods::{Method, basic},
 };
-use rand::Rng;
+use rand::RngExt;
 use test_streams::bank::{DEDUPLICATION_HEADER, Kind, Message};
 use tokio::time::sleep;
 use types::{FieldTable, FieldValue};

@@ -11,7 +11,7 @@ use links::{
     store::{Definition, Owner},
 };
 use metadata::{Command, Permissions, PutPolicy, PutVhost, SetPermissions};
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 use replication::Groups;
 use serde_json::json;
 use tokio::time::sleep;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use rand::Rng;
+use rand::RngExt;
 use replication::RequestHandlers;
 use tokio::time::sleep;
 

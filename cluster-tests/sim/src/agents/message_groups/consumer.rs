@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use amqp_codec::methods::{Method, basic};
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 use tokio::time::{Instant, sleep};
 
 use super::{pause_end, wait_for_format};

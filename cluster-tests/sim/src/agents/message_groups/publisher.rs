@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use amqp_codec::{BasicProperties, methods::basic};
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::{Instant, sleep};
 
 use super::{pause_end, wait_for_format};

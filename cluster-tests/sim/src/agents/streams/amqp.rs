@@ -6,7 +6,7 @@ use amqp_codec::{
     BasicProperties,
     methods::{Method, basic},
 };
-use rand::{Rng, seq::IndexedRandom};
+use rand::{RngExt, seq::IndexedRandom};
 use test_streams::Oracle;
 use tokio::time::sleep;
 use types::{FieldTable, FieldValue};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::sleep;
 
 use super::{AGAIN, Agent, Outgoing, Peer, is_rollback};

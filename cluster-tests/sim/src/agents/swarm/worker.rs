@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::sleep;
 
 use super::{AGAIN, Agent, Incoming, Outgoing, Peer, Settlement, is_rollback};

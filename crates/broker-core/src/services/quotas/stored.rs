@@ -84,8 +84,8 @@ fn update(account: &Account, wanted: &Wanted, totals: &Gauges, nodes: u64) {
         Some(vhost) => vec![vhost_name(vhost)],
         None => storage.fed.keys().map(|queue| queue_name(*queue).to_vec()).collect(),
     };
-    for part in 1..STORED_PARTS.len() {
-        storage.parts[part] = names.iter().filter_map(|name| totals.get(&part_name(part, name)[..])).sum();
+    for (part, bytes) in storage.parts.iter_mut().enumerate().skip(1) {
+        *bytes = names.iter().filter_map(|name| totals.get(&part_name(part, name)[..])).sum();
     }
     storage.parts[0] = stored.saturating_sub(storage.parts[1..].iter().sum());
     let was_full = storage.room() == Room::Full;

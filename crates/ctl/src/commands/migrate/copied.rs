@@ -95,7 +95,7 @@ fn hash(direction: Direction, item: Item<'_>) -> Option<String> {
 }
 
 pub(super) fn digest(text: &str) -> String {
-    format!("{:.16x}", Sha256::digest(text))
+    hex::encode(&Sha256::digest(text)[..8])
 }
 
 #[cfg(test)]

@@ -232,7 +232,7 @@ pub(super) fn prefixed(prefix: &str, queue: &str) -> String {
     if prefix.len() + queue.len() <= 255 {
         format!("{prefix}{queue}")
     } else {
-        format!("{prefix}{queue:.40} {:x}", Sha256::digest(queue))
+        format!("{prefix}{queue:.40} {}", hex::encode(Sha256::digest(queue)))
     }
 }
 

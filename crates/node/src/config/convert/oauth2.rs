@@ -95,5 +95,5 @@ fn keys(conversion: &mut Conversion, file: &mut Table, section: &mut Table, prov
             algorithms.push(algorithm);
         }
     }
-    insert(section, "algorithms", Some(algorithms).filter(|_| !source.children(&prefix).is_empty()));
+    insert(section, "algorithms", (!source.children(&prefix).is_empty()).then_some(algorithms));
 }

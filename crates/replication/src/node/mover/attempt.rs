@@ -69,7 +69,8 @@ impl Mover {
         let step = |group, step| self.step(group, step, Blob::default());
         // An empty queue is not paused for a group that does not answer, either.
         step(to, Move::End { attempt: 0, keep: false }).await?;
-        let stale = Some(copy_until_near(copier, queue).await?).filter(|_| injected_bugs::hand_over_stale_state());
+        let copied = copy_until_near(copier, queue).await?;
+        let stale = injected_bugs::hand_over_stale_state().then_some(copied);
 
         let paused_at = Instant::now();
         self.decide(MoveCommand::HandOver(attempt)).await?.then_some(()).ok_or(CANCELLED)?;
