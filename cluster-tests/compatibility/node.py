@@ -117,7 +117,7 @@ def running(binary: Path, folder: Path, port_offset: int) -> Iterator[Node]:
     def is_ready() -> bool:
         try:
             return node.get("/health/ready").ok and node.get("/api/whoami").ok
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
 
     try:

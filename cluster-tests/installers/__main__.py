@@ -9,6 +9,7 @@ import os
 import platform
 import subprocess
 import sys
+import sysconfig
 import tempfile
 from pathlib import Path
 
@@ -23,7 +24,7 @@ UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--
 
 def install() -> Path:
     """Installs Ansible and the clients, and returns the folder with the hosts' Debian."""
-    if not (CACHE / "venv/bin/pip").exists():
+    if not (CACHE / f"venv/bin/pip{sysconfig.get_python_version()}").exists():
         run(sys.executable, "-m", "venv", "--clear", CACHE / "venv")
     run(CACHE / "venv/bin/pip", "install", "--requirement", HERE / "requirements.txt")
     suite = platform.freedesktop_os_release()["VERSION_CODENAME"]

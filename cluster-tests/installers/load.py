@@ -64,7 +64,7 @@ class Load:
                         self.confirmed[queue].append(body)
                         self.longest_wait_s = max(self.longest_wait_s, time.monotonic() - last)
                         last = time.monotonic()
-            except (pika.exceptions.AMQPError, OSError):
+            except pika.exceptions.AMQPError, OSError:
                 self.interrupted.add(host.name)
             if self.stopped.wait(PAUSE_S):
                 return

@@ -11,7 +11,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 HOST = "127.0.0.1"
 BINARY = os.environ["QUORATE_BINARY"]
@@ -19,10 +19,8 @@ TIMEOUT_S = 120
 # Below the ports that the kernel hands out, so that a node finds its own free again after a restart.
 PORTS = itertools.count(12000 + int(os.environ.get("PORT_OFFSET", "0")))
 
-T = TypeVar("T")
 
-
-def until(probe: Callable[[], T], what: object = "a condition", seconds: float = TIMEOUT_S) -> T:
+def until[T](probe: Callable[[], T | None], what: object = "a condition", seconds: float = TIMEOUT_S) -> T:
     """Returns the first result that is true. If `what` is a function, it describes the state after a timeout."""
     deadline = time.monotonic() + seconds
     while not (found := probe()):

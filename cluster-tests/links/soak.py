@@ -123,7 +123,7 @@ class Soak:
         """Commits as a tenant does, to an exclusive queue and to one in the group that this node leads."""
         with pika.BlockingConnection(pika.ConnectionParameters(HOST, self.cluster.ports[node]["amqp"])) as connection:
             channel = connection.channel()
-            exclusive = channel.queue_declare("", exclusive=True).method.queue
+            exclusive = str(channel.queue_declare("", exclusive=True).method.queue)
             channel.queue_declare("commits", durable=True)
             channel.tx_select()
             for _ in range(COMMITS):
@@ -153,8 +153,8 @@ class Soak:
         for number in range(5):
             channel = connection.channel()
             channel.exchange_declare(f"e{number}", "topic", auto_delete=True)
-            exclusive = channel.queue_declare("", exclusive=True).method.queue
-            durable = channel.queue_declare(f"q{number}", durable=True).method.queue
+            exclusive = str(channel.queue_declare("", exclusive=True).method.queue)
+            durable = str(channel.queue_declare(f"q{number}", durable=True).method.queue)
             for queue in exclusive, durable:
                 channel.queue_bind(queue, f"e{number}", f"{self.rounds}.#")
             channel.tx_select()
@@ -286,6 +286,7 @@ def confirming(connection: pika.BlockingConnection) -> BlockingChannel:
 def take(channel: BlockingChannel, queue: str, count: int) -> None:
     for _ in range(count):
         method = until(lambda: channel.basic_get(queue)[0], f"a message of {queue}")
+        assert method.delivery_tag is not None
         channel.basic_ack(method.delivery_tag)
 
 

@@ -6,11 +6,11 @@ DIFFERENTIAL_SEEDS, such as "7,8", chooses other sequences.
 import contextlib
 import re
 import time
+import tomllib
 from pathlib import Path
 
 import pika
 import pytest
-import tomllib
 
 from brokers import HOST, until
 from differential import declarations, deliveries

@@ -3,6 +3,7 @@
 This runs outside the sandbox, because it may have to download the libraries.
 """
 
+import contextlib
 import os
 import shutil
 import sys
@@ -39,23 +40,27 @@ def install(language: str, source: Path, product: str, command: list[str]) -> Pa
     return folder / product
 
 
-def check_pika_version(page: str) -> None:
-    """Checks that a page names the tested version of pika. Later ones print a warning for its blocking connection."""
+def pinned_pika() -> str:
     pinned = (DEPENDENCIES / "python/requirements.txt").read_text().split()
-    pika = next(requirement for requirement in pinned if requirement.startswith("pika=="))
+    return next(requirement for requirement in pinned if requirement.startswith("pika=="))
+
+
+def check_pika_version(page: str) -> None:
+    """Checks that a page names the tested version of pika."""
+    pika = pinned_pika()
     if pika not in (DOCS / page).read_text():
         raise Failure(f"docs/{page} does not name {pika}")
 
 
 def python(source: Path) -> list[str]:
-    interpreter = CACHE / "venv/bin/python3"
-    try:
-        run([interpreter, "-c", "import pika"])
-    except Failure:
-        interpreter = OWN_CACHE / "venv/bin/python3"
-        run([sys.executable, "-m", "venv", OWN_CACHE / "venv"])
-        requirements = DEPENDENCIES / "python/requirements.txt"
-        run([interpreter, "-m", "pip", "install", "--quiet", "-r", requirements], timeout_s=INSTALL_TIMEOUT_S)
+    wanted = pinned_pika().removeprefix("pika=="), sys.version_info[:2]
+    for interpreter in CACHE / "venv/bin/python3", OWN_CACHE / "venv/bin/python3":
+        with contextlib.suppress(Failure):
+            run([interpreter, "-c", f"import pika, sys; assert (pika.__version__, sys.version_info[:2]) == {wanted}"])
+            return [str(interpreter), str(source)]
+    run([sys.executable, "-m", "venv", "--clear", OWN_CACHE / "venv"])
+    requirements = DEPENDENCIES / "python/requirements.txt"
+    run([interpreter, "-m", "pip", "install", "--quiet", "-r", requirements], timeout_s=INSTALL_TIMEOUT_S)
     return [str(interpreter), str(source)]
 
 

@@ -5,20 +5,21 @@ import re
 import shutil
 import sys
 from collections.abc import Callable
-from importlib.metadata import version
 from pathlib import Path
 
 from processes import Outcome, Processes
 
 CLIENTS = 10
+# The release that the script comes from. That of 18.4.0 fails on a wrong format string when it reports its counts.
+RELEASE = "18.3.1"
 
 
 def prepare(processes: Processes) -> Callable[[int], Outcome]:
     """Starts the server, and returns the work of the clients."""
-    sources = Path(sys.prefix) / f"oslo_messaging-{version('oslo.messaging')}"
+    sources = Path(sys.prefix) / f"oslo_messaging-{RELEASE}"
     if not sources.exists():
         download = ["pip", "download", "--no-deps", "--no-binary=oslo.messaging"]
-        processes.run("pip", *download, f"oslo.messaging=={version('oslo.messaging')}")
+        processes.run("pip", *download, f"oslo.messaging=={RELEASE}")
         processes.run("pip", "tar", "-xf", f"{sources.name}.tar.gz", "-C", sys.prefix)
     shutil.copy(sources / "tools/messages_length.yaml", ".")
     simulator = ["python3", str(sources / "tools/simulator.py"), "--config-file=messaging.conf"]

@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 from pika import exceptions
-from support.checks import await_revocation, refused, round_trip, try_login
+from support.checks import await_revocation, clear_refusal, refused, round_trip, try_login
 from support.cluster import Cluster, make_certificates, take, until
 from support.services import Authorizer
 
@@ -71,5 +71,6 @@ def test_clients_work_through_an_outage_and_lose_what_is_denied_later(tmp_path):
         service.denied.add("amq.default")
         with refused("amq.default"):
             until(lambda: channel.basic_publish("", "work", b""))
+        clear_refusal(channel)
         service.denied.add("ann")
         await_revocation(channel)

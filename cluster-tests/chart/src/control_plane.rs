@@ -37,7 +37,7 @@ mod values;
 mod volumes;
 
 /// The clients' only dependency.
-const PIKA: &str = "pika==1.3.2";
+const PIKA: &str = "pika==1.5.2";
 
 /// What the command takes.
 #[derive(Clone, Debug, clap::Args)]

@@ -29,7 +29,7 @@ class Nodes(Cluster):
             with (folder / f"{name}.toml").open("a") as file:
                 file.write("\n".join(["", *lines, f'websocket.origins = ["{ORIGIN}"]']))
 
-    def __enter__(self) -> "Nodes":
+    def __enter__(self) -> Nodes:
         try:
             self.start()
         except BaseException:

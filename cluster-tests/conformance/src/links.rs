@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(3600);
 pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
     let interpreter = python::environment(
         &paths::cache()?.join("conformance/links"),
-        &["pika==1.3.2", "pytest==9.2.0", "rstream==1.1.1"],
+        &["pika==1.5.2", "pytest==9.2.0", "rstream==1.1.1"],
     )?;
     let mut command = pytest(&interpreter, root, "links", broker, port_offset)?;
     command.current_dir(root.join("cluster-tests/links"));

@@ -2,11 +2,10 @@
 
 import json
 import re
+import tomllib
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
-
-import tomllib
 
 # The fields by which the items of two lists are paired.
 IDENTITY = ["component", "name", "user", "source", "destination_type", "destination", "routing_key"]

@@ -53,6 +53,7 @@ class Client:
     def state(self) -> tuple[list[str], int]:
         """Returns what it has received, and the number of ready messages."""
         ready = self.publisher.queue_declare(self.queue, passive=True).method.message_count
+        assert ready is not None
         self.connection.process_data_events()
         return self.received, ready
 
@@ -74,6 +75,7 @@ class Client:
         elif action == "get":
             method, properties, body = self.channel.basic_get(self.queue)
             if method:
+                assert properties is not None and body is not None
                 self.receive(self.channel, method, properties, body)
         elif action in ("cancel", "close"):
             self.leave(action)
@@ -99,7 +101,8 @@ class Client:
         else:
             self.channel.basic_reject(tag, requeue=action == "requeue")
 
-    def receive(self, _: object, method: Basic.Deliver, properties: BasicProperties, body: bytes) -> None:
+    def receive(self, _: object, method: Basic.Deliver | Basic.GetOk, properties: BasicProperties, body: bytes) -> None:
+        assert method.delivery_tag is not None
         self.held.append(method.delivery_tag)
         self.returned -= method.redelivered
         headers = properties.headers if self.is_classic else None

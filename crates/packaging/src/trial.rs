@@ -12,7 +12,7 @@ use machine::Machine;
 
 /// The client that publishes and consumes.
 const CLIENT: &str = include_str!("../assets/trial.py");
-const PIKA: &str = "pika==1.3.2";
+const PIKA: &str = "pika==1.5.2";
 /// How many messages are published before the upgrade.
 const MESSAGES: u32 = 1000;
 /// The greatest exposure of the service that is accepted, in tenths, as systemd counts it from 0 to 100.

@@ -19,8 +19,11 @@ import ssl
 import sys
 import time
 import urllib.request
+import warnings
 
 import pika
+
+warnings.filterwarnings("ignore", "BlockingConnection is deprecated")
 
 QUEUE = "demo"
 BODY_BYTES = 1024

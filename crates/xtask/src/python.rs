@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use crate::{install, paths, shell};
+use crate::{paths, shell};
 
 /// Returns the interpreter of an environment with the checkout's package `clients/python`, its tests' requirements and the
 /// linters. All checkouts install their package there, so it comes with a lock that the caller keeps while it uses it.
@@ -28,20 +28,19 @@ pub fn client_environment(root: &Path) -> Result<(PathBuf, File)> {
     Ok((environment(&cache.join("senders"), &packages)?, lock))
 }
 
-/// Makes the virtual environment when it is not there, installs the packages, and returns its interpreter.
+/// Makes the virtual environment unless it is there with the version in `.python-version`, installs the packages, and
+/// returns its interpreter.
 ///
 /// # Errors
-/// When there is no Python, or a package cannot be had.
+/// When that Python is missing, or a package cannot be had.
 pub fn environment(folder: &Path, packages: &[&str]) -> Result<PathBuf> {
     let python = folder.join("bin/python3");
-    let pip_works = |python: &Path| shell::quiet(Command::new(python).args(["-m", "pip", "--version"])).is_ok();
-    if !pip_works(&python) {
-        let make = || shell::quiet(Command::new("python3").args(["-m", "venv", "--clear"]).arg(folder));
-        if make().is_err() {
-            // Debian keeps the module `venv` in a package of its own.
-            install::install(&["python3", "python3-venv"])?;
-            make().context("cannot make a Python environment")?;
-        }
+    let version = fs::read_to_string(paths::root()?.join(".python-version")).context("cannot read .python-version")?;
+    let program = format!("python{}", version.trim());
+    // An environment has its interpreter under this name too, unless another version has made it.
+    if shell::quiet(Command::new(folder.join("bin").join(&program)).args(["-m", "pip", "--version"])).is_err() {
+        shell::quiet(Command::new(&program).args(["-m", "venv", "--clear"]).arg(folder))
+            .with_context(|| format!("cannot make an environment with {program}"))?;
     }
     let mut pip = Command::new(&python);
     pip.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]).args(packages);

@@ -61,7 +61,7 @@ fn load(root: &Path, name: &str, broker: Option<&Path>, port_offset: &str) -> Re
     // Other builds may replace the file while the nodes are restarted.
     let own_broker = folder.join(cargo::BROKER);
     cargo::copy_executable(&broker, &own_broker)?;
-    let mut load = Command::new(python::environment(&paths::cache()?.join("soak"), &["pika==1.3.2"])?);
+    let mut load = Command::new(python::environment(&paths::cache()?.join("soak"), &["pika==1.5.2"])?);
     load.arg("-B").arg(root.join(format!("cluster-tests/links/{name}.py"))).arg("--folder").arg(folder.join("nodes"));
     load.env("QUORATE_BINARY", own_broker).env("PORT_OFFSET", port_offset);
     Ok(load)

@@ -30,6 +30,12 @@ def refused(text):
     return pytest.raises(exceptions.ChannelClosedByBroker, match=f"403.*{text}")
 
 
+def clear_refusal(channel):
+    """pika raises a channel's refusal once more, when its connection next waits for events."""
+    with refused(""):
+        channel.connection.process_data_events()
+
+
 def await_revocation(channel):
     with pytest.raises(exceptions.ConnectionClosedByBroker, match="320.*is revoked"):
         until(channel.connection.process_data_events)
@@ -44,6 +50,7 @@ def await_expiry(channel):
     until(lambda: channel.connection.process_data_events() or cancelled)
     with refused("the token has expired"):
         channel.basic_publish("", "work", b"")
+    clear_refusal(channel)
 
 
 def thumbprint(file):

@@ -13,7 +13,7 @@ use super::{
 use crate::helm::Helm;
 
 /// The clients' only dependency.
-const PIKA: &str = "pika==1.3.2";
+const PIKA: &str = "pika==1.5.2";
 
 /// Runs the scenarios that the arguments choose, and says how they went.
 pub(super) fn run(args: &Args) -> Result<()> {

@@ -20,7 +20,7 @@ use crate::{
     manifest::{self, items, text, title},
 };
 
-const PACKAGES: [&str; 2] = ["kubernetes-validate==1.37.0", "promql-parser==0.11.0"];
+const PACKAGES: [&str; 2] = ["kubernetes-validate==1.37.0", "promql-parser==0.12.0"];
 const SCRIPT: &str = "validate.py";
 /// Objects with one fault each.
 const WRONG: &str = "wrong.yaml";

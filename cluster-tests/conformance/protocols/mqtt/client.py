@@ -73,7 +73,7 @@ class Client:
         self.send_subscribe(*filters, options=options, **properties)
         return list(self.expect(packets.SUBACK).payload)
 
-    def subscribe(self, *filters: str, options: int = 1, **properties: Any) -> "Client":
+    def subscribe(self, *filters: str, options: int = 1, **properties: Any) -> Client:
         granted = self.try_subscribe(*filters, options=options, **properties)
         assert granted == [options & 3] * len(filters), granted
         return self
@@ -129,7 +129,7 @@ class Client:
     def receive(self) -> Packet:
         return self.acknowledge(self.expect(PUBLISH))
 
-    def drain(self, topic: str, publisher: "Client | None" = None) -> list[Packet]:
+    def drain(self, topic: str, publisher: Client | None = None) -> list[Packet]:
         """Publishes a last message, and returns those before it. So no timeout has to show that nothing else came."""
         (publisher or self).publish(topic, END)
         return list(itertools.takewhile(lambda message: message.payload != END, iter(self.receive, None)))

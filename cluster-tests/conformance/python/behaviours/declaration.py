@@ -2,7 +2,7 @@
 
 import threading
 
-from pika.compat import long
+from pika.data import LongLong
 
 from .support import *
 
@@ -70,7 +70,7 @@ def other_arguments(t):
 def integer_types(t):
     queue = t.queue(arguments={"x-max-length": 10})
     # pika sends its own type as 64 bits.
-    t.pub.queue_declare(queue, arguments={"x-max-length": long(10)}, **t.flags())
+    t.pub.queue_declare(queue, arguments={"x-max-length": LongLong(10)}, **t.flags())
 
 
 @once("a name with the reserved prefix is refused with 403")

@@ -92,6 +92,7 @@ def gone(t, queue, channel=None):
     try:
         (channel or t.con.connection.channel()).queue_declare(queue, passive=True)
     except ChannelClosedByBroker as error:
+        t.handled(error)
         return error.reply_code == 404
     return False
 

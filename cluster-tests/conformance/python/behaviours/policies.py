@@ -87,6 +87,7 @@ def expires(t):
         try:
             t.con.connection.channel().queue_declare(queue, passive=True)
         except ChannelClosedByBroker as error:
+            t.handled(error)
             return error.reply_code == 404
         return False
 

@@ -242,8 +242,15 @@ class Case:
             else:
                 expect(said, (code, text), "reply")
             expect(type(error), kind, "what is closed")
+            self.handled(error)
         else:
             raise AssertionError(f"not refused with {code}: {result!r}")
+
+    def handled(self, error):
+        """Keeps pika from raising a channel's error once more, in the next `process_data_events` of its connection."""
+        for connection in self.connections:
+            if error in connection._server_channel_closures:
+                connection._server_channel_closures.remove(error)
 
     def wait_closed(self, channel):
         """For refusals that come later than the call: raises the reason."""

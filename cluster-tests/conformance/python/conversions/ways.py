@@ -41,7 +41,7 @@ class Trial(ExitStack):
         self.callback(client.delete, self.prefix + name)
         return self.prefix + name
 
-    def run(self, way: "Way", sent: Message) -> Message:
+    def run(self, way: Way, sent: Message) -> Message:
         # RabbitMQ's stream clients have to connect to the node that has the stream.
         local = {"x-queue-leader-locator": "client-local", "x-initial-cluster-size": long(1)}
         self.declare("s", {"x-queue-type": "stream", **local})

@@ -12,9 +12,9 @@ use xtask::{python, shell};
 
 use super::{Place, Prepared, site::Site};
 
-const PACKAGES: [&str; 3] = ["ansible-core==2.19.15", "pika==1.5.2", "requests==2.34.2"];
+const PACKAGES: [&str; 3] = ["ansible-core==2.22.1", "pika==1.5.2", "requests==2.34.2"];
 /// The version of the package `ansible`, which has the collection.
-const COLLECTIONS: &str = "12.3.0";
+const COLLECTIONS: &str = "15.1.0";
 /// Unpacks the one collection from that package; all of them would take half a gigabyte.
 const UNPACK: &str = "import sys, zipfile; wheel = zipfile.ZipFile(sys.argv[1]); \
                       wheel.extractall(sys.argv[2], [name for name in wheel.namelist() if '/community/rabbitmq/' in name])";
