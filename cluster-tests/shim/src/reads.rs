@@ -13,7 +13,7 @@ use crate::{next, orders};
 
 /// Defines a function of the C library that returns `$failure` if the descriptor `$file` is the unreadable file's.
 macro_rules! failing_read {
-    ($name:ident($($argument:ident: $type:ty),*) -> $result:ty, $file:expr, $failure:expr) => {
+    ($name:ident($($argument:ident: $type:ty),* $(,)?) -> $result:ty, $file:expr, $failure:expr) => {
         /// Reads as the C library's function of this name does, unless the file is unreadable.
         ///
         /// # Safety
