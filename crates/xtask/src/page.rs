@@ -10,8 +10,8 @@ use anyhow::{Context, Result};
 
 use crate::{cargo, install, shell};
 
-/// The oldest Node.js that the page's tools run on.
-const NODE_MIN: u32 = 20;
+/// The oldest Node.js that the page's `package.json` allows.
+const NODE_MIN: u32 = 26;
 
 /// Checks the sources of the page, and that `dist/` is what they make.
 ///

@@ -10,7 +10,6 @@ import { freePorts, until } from "./cluster";
 
 const VERSION = "26.7.3";
 const SHA256 = "77657f30b7e90d70f727712ce1c967f430fd6a5e9f458d32d8c6df0635345f47";
-const JDK = "openjdk=21";
 const READY_MS = 300_000;
 
 const { XDG_CACHE_HOME = "" } = process.env;
@@ -19,7 +18,7 @@ const HOME = join(CACHE, "quorate", `keycloak-${VERSION}`);
 const PROGRAM = join(HOME, "bin/kc.sh");
 const ENVIRONMENT = {
   PATH: process.env.PATH,
-  JAVA_HOME: join(HOME, "jdk/lib/jvm"),
+  JAVA_HOME: process.env.JAVA_HOME,
   // A short run is over before the optimizing compiler pays.
   JAVA_OPTS: "-Xmx768m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
 };
@@ -87,7 +86,7 @@ export class Keycloak {
   }
 }
 
-/** Installs Keycloak by Maven and a JDK by micromamba. An installation that was interrupted starts again. */
+/** Installs Keycloak by Maven. An installation that was interrupted starts again. */
 async function install(): Promise<void> {
   const done = join(HOME, "installed");
   if (existsSync(done)) return;
@@ -99,23 +98,13 @@ async function install(): Promise<void> {
       throw new Error(`${String(error)}\n${(error as { stdout?: string }).stdout ?? ""}`);
     });
   const artifact = `-Dartifact=org.keycloak:keycloak-quarkus-dist:${VERSION}:tar.gz`;
-  const copy = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy";
+  const copy = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy";
   await run("mvn", ["--batch-mode", "--quiet", copy, artifact, `-DoutputDirectory=${HOME}`]);
   const archive = join(HOME, `keycloak-quarkus-dist-${VERSION}.tar.gz`);
   const hash = createHash("sha256").update(readFileSync(archive)).digest("hex");
   if (hash !== SHA256) throw new Error(`${archive} has the SHA-256 ${hash}, and not ${SHA256}`);
   await run("tar", ["-xzf", archive, "--strip-components=1"]);
   rmSync(archive);
-  await run("micromamba", [
-    "create",
-    "--yes",
-    "--quiet",
-    "--channel",
-    "conda-forge",
-    JDK,
-    "--prefix",
-    join(HOME, "jdk"),
-  ]);
   await run(PROGRAM, ["build", "--db=dev-mem"], ENVIRONMENT);
   writeFileSync(done, "");
 }

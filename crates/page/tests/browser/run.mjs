@@ -55,7 +55,7 @@ if (nginx === undefined) console.log("reverse proxy test: skipped, there is no n
 else process.env.QUORATE_NGINX = nginx;
 
 if (values.full === true) {
-  const missing = ["mvn", "micromamba"].find((name) => findProgram([name]) === undefined);
+  const missing = ["java", "mvn"].find((name) => findProgram([name]) === undefined);
   if (missing === undefined) process.env.QUORATE_KEYCLOAK = "yes";
   else console.log(`Keycloak tests: skipped, there is no ${missing} on PATH`);
 }
@@ -85,7 +85,7 @@ setTimeout(() => {
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 if (values.built === true) process.env.QUORATE_BUILT = join(root, "dist");
-const vitest = await startVitest("test", values.full === true ? [] : ["page.test.ts"], {
+const vitest = await startVitest(values.full === true ? [] : ["page.test.ts"], {
   ...(values.only === undefined ? {} : { testNamePattern: values.only }),
   root,
   config: join(root, "tests/browser/vitest.config.ts"),
