@@ -168,8 +168,7 @@ func passive(channel *amqp.Channel, queue string) amqp.Queue {
 func code(queue string) (code int) {
 	withChannel(2, func(other *amqp.Channel, _ *amqp.Connection) {
 		_, err := other.QueueDeclarePassive(queue, true, false, false, false, nil)
-		var refused *amqp.Error
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*amqp.Error](err); ok {
 			code = refused.Code
 		}
 	})
@@ -218,7 +217,7 @@ var behaviours = []behaviour{
 	{"every publish is confirmed", func() {
 		withQueue("confirms", func(channel *amqp.Channel, queue string) {
 			var pending []*amqp.DeferredConfirmation
-			for n := 0; n < 1000; n++ {
+			for n := range 1000 {
 				pending = append(pending, start(channel, "", queue, false, message([]byte(strconv.Itoa(n)))))
 			}
 			for _, confirmation := range pending {
@@ -229,12 +228,12 @@ var behaviours = []behaviour{
 	}},
 	{"prefetch limits what is unacknowledged, acks let more come, in order", func() {
 		withQueue("prefetch", func(channel *amqp.Channel, queue string) {
-			for n := 0; n < 30; n++ {
+			for n := range 30 {
 				publish(channel, "", queue, strconv.Itoa(n))
 			}
 			check(channel.Qos(10, 0, false), "qos")
 			deliveries := consume(channel, queue, false)
-			for n := 0; n < 30; n++ {
+			for n := range 30 {
 				d := next(deliveries)
 				equal([]any{string(d.Body), d.Redelivered}, []any{strconv.Itoa(n), false}, "delivery")
 				if n%10 != 9 {
@@ -271,10 +270,10 @@ var behaviours = []behaviour{
 	}},
 	{"get returns messages one by one, then empty", func() {
 		withQueue("get", func(channel *amqp.Channel, queue string) {
-			for n := 0; n < 3; n++ {
+			for n := range 3 {
 				publish(channel, "", queue, strconv.Itoa(n))
 			}
-			for n := 0; n < 3; n++ {
+			for n := range 3 {
 				d := fetch(channel, queue, true)
 				equal([]any{string(d.Body), d.MessageCount}, []any{strconv.Itoa(n), uint32(2 - n)}, "message")
 			}
@@ -297,7 +296,7 @@ var behaviours = []behaviour{
 	}},
 	{"purge and delete tell how many messages went", func() {
 		withQueue("purge", func(channel *amqp.Channel, queue string) {
-			for n := 0; n < 5; n++ {
+			for range 5 {
 				publish(channel, "", queue, "x")
 			}
 			purged, err := channel.QueuePurge(queue, false)
@@ -316,10 +315,10 @@ var behaviours = []behaviour{
 			withChannel(2, func(second *amqp.Channel, _ *amqp.Connection) {
 				deliveries := consume(second, queue, false)
 				withChannel(1, func(first *amqp.Channel, _ *amqp.Connection) {
-					for n := 0; n < 50; n++ {
+					for n := range 50 {
 						start(first, "", queue, false, message([]byte(strconv.Itoa(n))))
 					}
-					for n := 0; n < 50; n++ {
+					for n := range 50 {
 						d := next(deliveries)
 						equal(string(d.Body), strconv.Itoa(n), "order")
 						check(d.Ack(false), "ack")

@@ -18,7 +18,7 @@ use crate::{
     suites::{over_tls::GO_LINES, parse_skipped},
 };
 
-const RABBIT_HOLE: &str = "github.com/michaelklishin/rabbit-hole/v3@v3.5.0";
+const RABBIT_HOLE: &str = "github.com/michaelklishin/rabbit-hole/v3@v3.6.0";
 const STREAM_CLIENT: &str = "github.com/rabbitmq/rabbitmq-stream-go-client@v1.8.3";
 
 /// The commands of `rabbitmqctl` that make the users and virtual hosts which the tests of rabbit-hole need.

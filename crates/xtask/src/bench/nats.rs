@@ -13,7 +13,7 @@ use super::{activity::Activity, outcome::Outcome};
 use crate::{cluster::NODES, lints::NATS_LOAD, paths, process::KillOnDrop, shell};
 
 /// The server's version. Debian 12's cannot sync each write.
-pub(super) const VERSION: &str = "2.15.3";
+pub(super) const VERSION: &str = "2.15.4";
 /// Node N listens for clients at this port plus N.
 const CLIENT_PORT: usize = 8781;
 /// Node N listens for the others at this port plus N.

@@ -20,7 +20,7 @@ impl References {
     /// Installs what these loads need, as far as possible. The references keep their data in `folder`.
     pub(super) fn prepare(folder: PathBuf, series: &[Series]) -> Self {
         let is_needed = series.iter().any(|one| !one.work.references.is_empty());
-        let install = || Nats::install().inspect_err(|error| println!("skipped: NATS needs Go 1.26: {error:#}")).ok();
+        let install = || Nats::install().inspect_err(|error| println!("skipped: NATS needs Go 1.27: {error:#}")).ok();
         References { folder, nats: is_needed.then(install).flatten() }
     }
 

@@ -10,10 +10,16 @@
       <artifactId>amqp-client</artifactId>
       <version>1.7.0</version>
     </dependency>
+    <!-- The client brings the API in version 1, which does not find a provider of version 2. -->
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+    </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-nop</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>
