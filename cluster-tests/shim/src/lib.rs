@@ -160,7 +160,7 @@ pub unsafe extern "C" fn fdatasync(file: c_int) -> c_int {
 fn sync(name: &CStr, found: &AtomicUsize, file: c_int) -> c_int {
     if let Some(orders) = orders() {
         orders.syncs.fetch_add(1, Relaxed);
-        if orders.sync_errors.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
+        if orders.sync_errors.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
             // SAFETY: the thread's own place for its error.
             unsafe { *libc::__errno_location() = libc::EIO };
             return -1;
