@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use amq_protocol::{
     frame::{AMQPContentHeader, AMQPFrame},
+    protocol::AMQPClass,
     types::ChannelId,
 };
 use amqp_codec::{
@@ -94,7 +95,10 @@ fn every_method_cut_anywhere_or_followed_by_anything_is_refused() {
 #[test]
 fn another_codec_reads_and_writes_every_method_like_ours() {
     for_each_method(Rules::Strict, |channel, method| {
-        let theirs = AMQPFrame::Method(ChannelId::from(channel), oracle::method(&method));
+        let class = oracle::method(&method);
+        // The other codec writes a method only on a channel where the protocol allows it.
+        let channel = if matches!(class, AMQPClass::Connection(_)) { 0 } else { channel.max(1) };
+        let theirs = AMQPFrame::Method(ChannelId::from(channel), class);
         prop_assert_eq!(oracle::read_frames(&method_frame(channel, &method)), vec![theirs.clone()]);
         let frames = read_all(&mut BytesMut::from(&oracle::write_frame(&theirs)[..]));
         prop_assert_eq!(frames[0].channel, channel);
