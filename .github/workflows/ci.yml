@@ -16,7 +16,7 @@ jobs:
           # The upgrade tests build earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/toolchains
       # The fault tests create network namespaces.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
   release:
@@ -29,7 +29,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/toolchains
       - run: sudo apt-get update
       - run: cargo xtask release --tag "$GITHUB_REF_NAME"
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file target/publish/NOTES.md target/publish/*
