@@ -104,8 +104,9 @@ impl Step {
 /// Entries that make the queues 1 to 3 and then do anything. Queue 4 is never there at first.
 pub fn plans(entries_max: usize) -> impl Strategy<Value = Vec<Vec<ChunkPlan>>> {
     let plain = Just([QueueConfig::default(), QueueConfig::default(), QueueConfig::default()]);
-    let configs = prop_oneof![1 => plain, 3 => [config(), config(), config()]];
-    (configs, vec(vec(chunk(), 1..4), 1..entries_max)).prop_map(move |(configs, mut entries)| {
+    // Boxed, since the unoptimised code copies the value trees often enough to overflow the stack of a test.
+    let configs = prop_oneof![1 => plain, 3 => [(); 3].map(|()| config().boxed())];
+    (configs, vec(vec(chunk().boxed(), 1..4), 1..entries_max)).prop_map(move |(configs, mut entries)| {
         let create = (1..).zip(configs).map(|(queue, config)| Step::Command(create_queue(queue, config))).collect();
         let first = ChunkPlan { node: 1, serial: 1, numbering: Numbering::System, steps: create };
         entries.insert(0, vec![first]);
