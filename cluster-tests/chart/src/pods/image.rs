@@ -166,14 +166,18 @@ fn read(file: &Path) -> Result<Value> {
     serde_json::from_slice(&text).with_context(|| format!("{} is no JSON", file.display()))
 }
 
-/// The libraries that a program is linked with, the loader among them; none if it is static.
+/// The libraries that a program is linked with, the loader and its cache among them; none if it is static.
 fn libraries(program: &Path) -> Vec<PathBuf> {
     let Ok(output) = Command::new("ldd").arg(program).output() else { return Vec::new() };
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    text.split_ascii_whitespace()
-        .filter(|word| word.starts_with('/') && !word.ends_with(':'))
-        .map(PathBuf::from)
-        .collect()
+    let paths = text.split_ascii_whitespace().filter(|word| word.starts_with('/') && !word.ends_with(':'));
+    let mut files: Vec<_> = paths.map(PathBuf::from).collect();
+    // Only the cache tells the loader about a compiler's runtime outside the usual folders.
+    let cache = Path::new("/etc/ld.so.cache");
+    if !files.is_empty() && cache.is_file() {
+        files.push(cache.to_owned());
+    }
+    files
 }
 
 #[cfg(test)]
