@@ -16,7 +16,8 @@ export async function startNginx(program: string, folder: string, upstream: stri
       server { listen 127.0.0.1:${port}; location ${path} { proxy_pass ${upstream}; } }
     }`;
   writeFileSync(join(folder, "nginx.conf"), configuration);
-  spawn(program, ["-p", folder, "-e", "stderr", "-c", "nginx.conf"], { stdio: ["ignore", "ignore", "inherit"] });
+  // Vitest waits until its worker's output is closed, so nginx must not inherit it.
+  spawn(program, ["-p", folder, "-e", "stderr", "-c", "nginx.conf"]).stderr.pipe(process.stderr);
   const url = `http://127.0.0.1:${port}${path}`;
   await until("nginx is ready", () =>
     fetch(url).then(
