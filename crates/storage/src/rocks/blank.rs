@@ -2,7 +2,7 @@
 //!
 //! A table of bodies is small, and can refer to blob files of any size. If it were removed, all of those would be written again.
 //!
-//! A block of zeros is a valid block without records, given the right checksum. RocksDB's interface tells the place of a block and
+//! The empty block has the size of the damaged one, and needs the right checksum. RocksDB's interface tells the place of a block and
 //! that checksum only in the text of an error:
 //!
 //! ```text
@@ -20,11 +20,16 @@ use std::{
 use rocksdb::LiveFile;
 
 use super::{Disk, examine::name_of};
+use crate::keys;
 
 /// The unit in which a disk fails to read. Unit: bytes.
 const SECTOR_BYTES: usize = 4096;
 /// A table with more damaged sectors or blocks than this is removed instead. Each failed read may take seconds.
 const DAMAGES_MAX: usize = 256;
+/// The type of compression and the checksum, which follow a block. Unit: bytes.
+const TRAILER_BYTES: usize = 5;
+/// The end of a block with one restart point and a hash index.
+const FOOTER: u32 = 1 << 31 | 1;
 
 /// A data block with a wrong checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,8 +81,45 @@ pub(super) fn blank(disk: &Disk, table: &LiveFile) -> io::Result<bool> {
             let checksum_at = offset + u64::try_from(size + 1).map_err(io::Error::other)?;
             file.write_all_at(&difference.to_le_bytes(), checksum_at)?;
         } else {
-            file.write_all_at(&vec![0; size + 5], offset)?;
+            let mut block = match empty_block(size) {
+                Some(block) => block,
+                // A large entry makes a large block. Salvage reads such a table only with iterators.
+                None if table.column_family_name == keys::CF_LOG => vec![0; size],
+                None => break,
+            };
+            block.extend([0; TRAILER_BYTES]);
+            file.write_all_at(&block, offset)?;
         }
     }
     Ok(false)
+}
+
+/// Returns a block without records, in which a hash index fills the space. Such an index allows less than 64 KiB.
+///
+/// Plain zeros are an empty block too, but without a restart point. RocksDB 11.8 follows an uninitialised pointer when it
+/// gets a key from one.
+///
+/// ```text
+/// restart point u32 = 0 | buckets u8 = 0 ... | number of buckets u16 LE | footer u32 LE
+/// ```
+fn empty_block(size: usize) -> Option<Vec<u8>> {
+    let buckets = u16::try_from(size).ok()?.checked_sub(4 + 2 + 4).filter(|buckets| *buckets > 0)?;
+    let mut block = vec![0; 4 + usize::from(buckets)];
+    block.extend(buckets.to_le_bytes());
+    block.extend(FOOTER.to_le_bytes());
+    Some(block)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_block_has_a_restart_point_and_the_size_of_the_damaged_one() {
+        assert_eq!(empty_block(13).unwrap(), [0, 0, 0, 0, 0, 0, 0, 3, 0, 1, 0, 0, 0x80]);
+        for size in [11, 31_875, 65_535] {
+            assert_eq!(empty_block(size).unwrap().len(), size);
+        }
+        assert_eq!((empty_block(10), empty_block(65_536)), (None, None));
+    }
 }
