@@ -36,6 +36,15 @@ pub struct LogRecord {
     pub blob: Bytes,
 }
 
+/// The readable part of a damaged log.
+#[derive(Debug)]
+pub struct ReadableHeads {
+    /// The entries, without their bodies.
+    pub records: Vec<LogRecord>,
+    /// Set if there may be later ones that cannot be read.
+    pub is_cut_off: bool,
+}
+
 /// The state of a group's machine at one log index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checkpoint {

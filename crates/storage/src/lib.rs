@@ -42,12 +42,14 @@ mod watch;
 #[cfg(feature = "rocks")]
 mod writer;
 
-pub use api::{BlobView, Checkpoint, Completion, GroupState, InstalledSnapshot, LogRecord, LogStore, Verified};
+pub use api::{
+    BlobView, Checkpoint, Completion, GroupState, InstalledSnapshot, LogRecord, LogStore, ReadableHeads, Verified,
+};
 pub use change::Change;
 pub use error::{DiskError, Error, may_pass};
 #[cfg(feature = "rocks")]
 pub use options::{Fault, OnFatal, Options};
 #[cfg(feature = "rocks")]
-pub use rocks::{ReadableHeads, RocksStore, Space, StorageStatistics};
+pub use rocks::{RocksStore, Space, StorageStatistics};
 #[cfg(feature = "rocks")]
 pub use seal_keys::SealKeys;

@@ -49,7 +49,7 @@ pub(crate) use self::{
     suspicion::suspect_blobs,
 };
 use self::{compactor::Compactor, seal::Seal, space::Pace};
-pub use self::{read_only::ReadableHeads, space::Space, statistics::StorageStatistics};
+pub use self::{space::Space, statistics::StorageStatistics};
 use crate::{
     Error, Options,
     handoff::{Sender, bounded, unbounded},

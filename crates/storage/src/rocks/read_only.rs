@@ -11,19 +11,10 @@ use super::{
     disk::scan,
     open::{self, Tolerance},
 };
-use crate::{Error, LogRecord, LogStore, Options, damage, keys};
+use crate::{Error, LogRecord, LogStore, Options, ReadableHeads, damage, keys};
 
 /// The search for the end of a damaged stretch of a log passes over at most so many entries.
 const UNREADABLE_ENTRIES_MAX: u64 = 1 << 18;
-
-/// What can be read of a log.
-#[derive(Debug)]
-pub struct ReadableHeads {
-    /// The entries, without their bodies.
-    pub records: Vec<LogRecord>,
-    /// Set if there may be later ones that cannot be read.
-    pub is_cut_off: bool,
-}
 
 impl RocksStore {
     /// Opens a store for reading whatever can be read. Its logs may have gaps. No file is changed, and all writes fail.
