@@ -59,7 +59,8 @@ pub fn run(args: DemoArgs) -> Result<()> {
         ensure!(runs, "node{number} of the local cluster is not ready: cargo xtask cluster up");
     }
     ensure!(!args.tls || cluster.is_secure()?, "the cluster has no TLS: cargo xtask cluster down, then up --tls");
-    let python = python::environment(&root.join("target/venv"), &[PIKA])?;
+    // Newcomers run this, and need not have the version that the tests use.
+    let python = python::environment_with("python3", &root.join("target/venv"), &[PIKA])?;
     let script = root.join("target/demo.py");
     fs::write(&script, SCRIPT).with_context(|| format!("cannot write {}", script.display()))?;
     let mut client = Command::new(python);

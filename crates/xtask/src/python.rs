@@ -34,12 +34,16 @@ pub fn client_environment(root: &Path) -> Result<(PathBuf, File)> {
 /// # Errors
 /// When that Python is missing, or a package cannot be had.
 pub fn environment(folder: &Path, packages: &[&str]) -> Result<PathBuf> {
-    let python = folder.join("bin/python3");
     let version = fs::read_to_string(paths::root()?.join(".python-version")).context("cannot read .python-version")?;
-    let program = format!("python{}", version.trim());
+    environment_with(&format!("python{}", version.trim()), folder, packages)
+}
+
+/// Does the same as [`environment`] with the interpreter of this name.
+pub(crate) fn environment_with(program: &str, folder: &Path, packages: &[&str]) -> Result<PathBuf> {
+    let python = folder.join("bin/python3");
     // An environment has its interpreter under this name too, unless another version has made it.
-    if shell::quiet(Command::new(folder.join("bin").join(&program)).args(["-m", "pip", "--version"])).is_err() {
-        shell::quiet(Command::new(&program).args(["-m", "venv", "--clear"]).arg(folder))
+    if shell::quiet(Command::new(folder.join("bin").join(program)).args(["-m", "pip", "--version"])).is_err() {
+        shell::quiet(Command::new(program).args(["-m", "venv", "--clear"]).arg(folder))
             .with_context(|| format!("cannot make an environment with {program}"))?;
     }
     let mut pip = Command::new(&python);
