@@ -128,7 +128,16 @@ def move(rig, subjects, use):
     until(lambda: not rig.cluster.api("GET", "cluster/moves"))
 
 
+def applied(cluster, name):
+    """Returns the index that the node has applied in each group."""
+    return [value for key, value in cluster.series(name) if key == "rabbitmq_raft_log_last_applied_index"]
+
+
 def recover(rig, subjects, use):
+    # The others commit without n1, which has to keep the positions of the first use.
+    wanted = [max(indexes) for indexes in zip(applied(rig.cluster, "n2"), applied(rig.cluster, "n3"), strict=True)]
+    assert wanted
+    until(lambda: all(index >= least for index, least in zip(applied(rig.cluster, "n1"), wanted, strict=True)))
     rig.cluster.kill("n1")
     use()
     rig.wipe("n2", "n3")
