@@ -82,11 +82,11 @@ class Cluster(Broker):
         self.launch(*self.ports.keys() - self.processes.keys())
         until(lambda: all(map(self._is_ready, self.ports)), f"the nodes in {self.folder}")
 
-    def launch(self, *names: str, **variables: str) -> None:
+    def launch(self, *names: str, binary: str | None = None, **variables: str) -> None:
         """Starts these nodes, without waiting for them."""
         for name in names:
             with (self.folder / f"{name}.log").open("a") as log:
-                command = [BINARY, "server", "--config", str(self.folder / f"{name}.toml")]
+                command = [binary or BINARY, "server", "--config", str(self.folder / f"{name}.toml")]
                 self.processes[name] = subprocess.Popen(command, env=variables, stdout=log, stderr=log)
         self._choose_node()
 

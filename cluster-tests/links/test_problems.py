@@ -21,6 +21,8 @@ from sites import Site
 
 slow = pytest.mark.slow
 SHIM = os.environ.get("QUORATE_SHIM")
+# A static binary loads no library, so the nodes with the shim then need another build.
+SHIM_BINARY = os.environ.get("QUORATE_SHIM_BINARY")
 needs_shim = pytest.mark.skipif(not SHIM, reason="QUORATE_SHIM does not name the library of cluster-tests/shim")
 DAY_NS = 86_400 * 10**9
 
@@ -415,7 +417,9 @@ def relaunch_with_shim(cluster: Cluster, name: str) -> Orders:
     cluster.stop(name)
     path = cluster.folder / f"{name}.orders"
     path.write_bytes(bytes(mmap.PAGESIZE))
-    cluster.launch(name, LD_PRELOAD=str(SHIM), QUORATE_FAULTS_SHIM=str(path))
+    cluster.launch(name, binary=SHIM_BINARY, LD_PRELOAD=str(SHIM), QUORATE_FAULTS_SHIM=str(path))
+    maps = Path(f"/proc/{cluster.processes[name].pid}/maps")
+    until(lambda: Path(SHIM).name in maps.read_text(), f"{name} to load the shim")
     with path.open("r+b") as file:
         return Orders.from_buffer(mmap.mmap(file.fileno(), 0))
 

@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Result;
 use xtask::{
-    install, paths, python,
+    cargo, image, install, paths, python,
     rabbitmq::{self, RabbitMq},
     shell,
 };
@@ -18,6 +18,10 @@ use crate::{
 };
 
 const TIMEOUT: Duration = Duration::from_secs(3600);
+/// The files whose slow tests mostly wait, for half an hour together. They need no RabbitMQ, and run beside the others.
+const WAITING: [&str; 2] = ["test_full_disks.py", "test_problems.py"];
+/// The offset of their ports from those of the others.
+const WAITING_PORTS: i32 = -1000;
 
 /// Runs them between two clusters of Quorate, and unless the run is quick, with all faults and RabbitMQ too.
 ///
@@ -28,21 +32,31 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
         &paths::cache()?.join("conformance/links"),
         &["pika==1.5.2", "pytest==9.2.0", "rstream==1.1.1"],
     )?;
-    let mut command = pytest(&interpreter, root, "links", broker, port_offset)?;
-    command.current_dir(root.join("cluster-tests/links"));
-    command.args(report.is_quick().then_some(["-m", "not slow"]).into_iter().flatten());
-    command.env("AGE_BINARY", stock_tool("age")?).env("ZSTD_BINARY", stock_tool("zstd")?);
-    if !report.is_quick() {
-        command.env("QUORATE_SHIM", xtask::faults::build_shim(root)?);
+    let (age, zstd) = (stock_tool("age")?, stock_tool("zstd")?);
+    let program = |title: &str| -> Result<Program> {
+        let mut command = pytest(&interpreter, root, title, broker, port_offset)?;
+        command.current_dir(root.join("cluster-tests/links")).env("AGE_BINARY", &age).env("ZSTD_BINARY", &zstd);
+        Ok(Program { title: title.to_owned(), command, limit: TIMEOUT })
+    };
+    let mut links = program("links")?;
+    if report.is_quick() {
+        links.command.args(["-m", "not slow"]);
+        run_all(vec![Ok(links)], report);
+        return Ok(());
     }
-    let rabbitmq =
-        (!report.is_quick()).then(|| RabbitMq::start(root.join("target/links-rabbitmq"), true)).transpose()?;
-    if let Some(rabbitmq) = &rabbitmq {
-        command.env("RABBITMQ_HTTP", &rabbitmq.http_addresses()[0]);
-        command.env("RABBITMQ_4_HOME", rabbitmq::installation()?);
-        command.env("RABBITMQ_DEBIAN_HOME", rabbitmq::unpack()?);
+
+    let mut waiting = program("links-waiting")?;
+    waiting.command.args(WAITING).env("PORT_OFFSET", (i32::from(port_offset) + WAITING_PORTS).to_string());
+    waiting.command.env("QUORATE_SHIM", xtask::faults::build_shim(root)?);
+    if image::is_static(broker)? {
+        waiting.command.env("QUORATE_SHIM_BINARY", cargo::binary(cargo::BROKER)?);
     }
-    run_all(vec![Ok(Program { title: "links".to_owned(), command, limit: TIMEOUT })], report);
+    let rabbitmq = RabbitMq::start(root.join("target/links-rabbitmq"), true)?;
+    links.command.args(WAITING.map(|file| format!("--ignore={file}")));
+    links.command.env("RABBITMQ_HTTP", &rabbitmq.http_addresses()[0]);
+    links.command.env("RABBITMQ_4_HOME", rabbitmq::installation()?);
+    links.command.env("RABBITMQ_DEBIAN_HOME", rabbitmq::unpack()?);
+    run_all(vec![Ok(links), Ok(waiting)], report);
     Ok(())
 }
 

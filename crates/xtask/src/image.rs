@@ -161,7 +161,7 @@ fn build_static(root: &Path, arch: &str, flag: Option<&Rustflag>) -> Result<Path
     let (built, binary) = (folder.join("built"), folder.join(cargo::BROKER));
     let made = paths::target()?.join(if names_target { &triple } else { "" }).join("dist").join(cargo::BROKER);
     fs::copy(&made, &built).with_context(|| format!("cannot copy {}", made.display()))?;
-    if names_a_loader(&fs::read(&built)?) {
+    if !is_static(&built)? {
         bail!("another build has replaced the static binary; try again");
     }
     let objcopy = if is_foreign { format!("{arch}-linux-gnu-objcopy") } else { "objcopy".to_owned() };
@@ -207,6 +207,15 @@ pub fn packaging(root: &Path, what: &str, binary: &Path, to: &Path) -> Result<Co
         command.args(["--revision", revision, "--epoch", epoch]);
     }
     Ok(command)
+}
+
+/// Returns whether a program for Linux loads no shared libraries.
+///
+/// # Errors
+/// When the file cannot be read.
+pub fn is_static(program: &Path) -> Result<bool> {
+    let content = fs::read(program).with_context(|| format!("cannot read {}", program.display()))?;
+    Ok(!names_a_loader(&content))
 }
 
 /// Whether a program for Linux names a dynamic loader, as those do that need shared libraries.
