@@ -65,6 +65,8 @@ pub struct Process {
     pub other_amqp_protocols: Vec<&'static str>,
     /// Set if the listeners of other protocols than AMQP also serve WebSocket, where the protocol has it.
     pub has_websocket: bool,
+    /// Set if the `clustering` listener accepts only TLS.
+    pub requires_peer_tls: bool,
     /// Why the data with which it has started may be outdated.
     pub outdated: Option<String>,
 }
@@ -295,6 +297,7 @@ impl LocalProcess for Node {
             listeners: listeners.iter().filter(|(protocol, _)| is_open(protocol)).copied().collect(),
             other_amqp_protocols: other_amqp_protocols.clone(),
             has_websocket: *has_websocket,
+            requires_peer_tls: self.process.requires_peer_tls,
         }
     }
 

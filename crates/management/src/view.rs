@@ -178,6 +178,8 @@ pub struct ProcessView {
     pub other_amqp_protocols: Vec<&'static str>,
     /// Set if the listeners of other protocols than AMQP also serve WebSocket, where the protocol has it.
     pub has_websocket: bool,
+    /// Set if the `clustering` listener accepts only TLS.
+    pub requires_peer_tls: bool,
 }
 
 /// Where a queue lives.

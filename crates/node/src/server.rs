@@ -354,6 +354,7 @@ fn process(
         listeners,
         other_amqp_protocols: config.other_amqp_protocols(),
         has_websocket: config.websocket.enabled,
+        requires_peer_tls: config.peer_tls.mode == "required",
         outdated: last_contact::doubt(&config.node.data_dir, replication::clock::now()),
     })
 }

@@ -73,7 +73,7 @@ pub(crate) fn own_listeners(node: &str, process: &ProcessView) -> Vec<Listener> 
         other_protocols: process.other_protocols(protocol).into_iter().map(str::to_owned).collect(),
         ip_address: address.ip().to_string(),
         port: address.port(),
-        tls: protocol.ends_with("/ssl") || protocol == "https",
+        tls: process.requires_tls(protocol),
         socket_opts: json!({}),
     };
     process.listeners.iter().map(view).collect()
@@ -136,6 +136,17 @@ mod tests {
             let mut enabled = plugins(&ProcessView { listeners, has_websocket, ..ProcessView::default() });
             enabled.retain(|name| name.contains("mqtt") || name.contains("stomp"));
             assert_eq!(enabled, expected);
+        }
+    }
+
+    #[test]
+    fn each_listener_says_whether_it_requires_tls() {
+        let address = SocketAddr::from(([127, 0, 0, 1], 1));
+        let listeners = ["amqp", "amqp/ssl", "http", "https", "clustering"].map(|protocol| (protocol, address));
+        for requires_peer_tls in [false, true] {
+            let process = ProcessView { listeners: listeners.to_vec(), requires_peer_tls, ..ProcessView::default() };
+            let reported: Vec<_> = own_listeners("node1", &process).iter().map(|listener| listener.tls).collect();
+            assert_eq!(reported, [false, true, false, true, requires_peer_tls]);
         }
     }
 }

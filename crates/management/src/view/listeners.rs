@@ -23,6 +23,16 @@ impl ProcessView {
             .collect()
     }
 
+    /// Returns whether the listener of a protocol accepts only TLS.
+    pub(crate) fn requires_tls(&self, protocol: &str) -> bool {
+        match protocol {
+            // The peer listener has the same name with and without TLS.
+            "clustering" => self.requires_peer_tls,
+            "https" => true,
+            _ => protocol.ends_with("/ssl"),
+        }
+    }
+
     /// Returns whether any listener serves a protocol.
     pub(crate) fn serves(&self, protocol: &str) -> bool {
         self.listeners.iter().any(|(own, _)| *own == protocol || self.other_protocols(own).contains(&protocol))
