@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use openraft::{SnapshotPolicy, StepDownPolicy};
 use types::ShortStr;
 
 use crate::{clock::millis, environment::Environment};
@@ -229,7 +230,6 @@ impl Timers {
         let configured = self.configured(cluster_name).validate()?;
         let vote_timeout = millis(VOTE_TIMEOUT_MAX) + configured.election_timeout_min;
         let config = openraft::Config {
-            enable_tick: false,
             heartbeat_interval: millis(HEARTBEAT_TIMEOUT_MAX),
             election_timeout_min: vote_timeout,
             election_timeout_max: vote_timeout + 1,
@@ -239,6 +239,8 @@ impl Timers {
     }
 
     /// Returns openraft's settings with these timers, so that it can check that they fit together.
+    ///
+    /// Every field is named, so that one which a later openraft adds fails to compile instead of taking its default.
     fn configured(&self, cluster_name: &str) -> openraft::Config {
         openraft::Config {
             cluster_name: cluster_name.to_owned(),
@@ -246,22 +248,41 @@ impl Timers {
             heartbeat_min_interval: Some(millis(self.heartbeat)),
             election_timeout_min: millis(self.election_min),
             election_timeout_max: millis(self.election_max),
+            // Its own elections would skip the checks of `may_stand` and the pre-vote.
+            enable_elect: false,
+            enable_pre_vote: Some(false),
+            enable_tick: false,
+            enable_heartbeat: false,
+            quorum_loss_probe_interval: None,
             // The state machine is in memory and the committed log id is not synced: a restored leader would be unsafe.
             enable_leader_restore: Some(false),
+            // Only after a race: a leader transfers its leadership before it removes itself.
+            removed_leader_step_down: StepDownPolicy::After(150),
+            reset_backoff_on_transfer_leader: Some(true),
+            // The network has its own.
+            backoff: None,
+            allow_log_reversion: Some(false),
+            enable_local_lease_read: Some(false),
+            enable_relaxed_read: Some(false),
             max_payload_entries: 64,
             max_append_entries: Some(512),
+            replication_lag_threshold: 5000,
             api_batch_capacity: Some(256),
             api_batch_linger_ms: Some(0),
             // Entries are batches already: send each at once.
             broadcast_submitted_on_append: Some(true),
             // Checkpoints and purges are asked for by the group's supervisor.
-            snapshot_policy: openraft::SnapshotPolicy::Never,
+            snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
+            purge_batch_size: 1,
             install_snapshot_timeout: 60_000,
+            // Unused: the network cuts snapshots into parts itself.
+            snapshot_max_chunk_size: 3 << 20,
             api_channel_size: Some(4096),
             notification_channel_size: Some(4096),
+            state_machine_channel_size: Some(1024),
+            enable_unbounded_state_machine_buffer: Some(false),
             log_stage_capacity: Some(64),
-            ..openraft::Config::default()
         }
     }
 }

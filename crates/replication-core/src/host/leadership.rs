@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::future::{OptionFuture, join, join_all};
 use telemetry::task::TaskKind;
 use types::{GroupId, NodeId};
 
@@ -14,44 +15,26 @@ impl Host {
     /// over.
     pub async fn hand_over(&self, limit: Duration) {
         let groups: Vec<_> = self.shards.read().values().cloned().collect();
-        for group in &groups {
-            self.hand_over_group(group).await;
-        }
-        if let Some(meta) = self.meta_group.get() {
-            self.hand_over_group(meta).await;
-        }
-        let meta = self.meta_group.get();
-        let handed = async {
-            while groups.iter().any(|group| group.raft.is_leader() && group.voters().len() > 1)
-                || meta.is_some_and(|meta| meta.raft.is_leader() && meta.voters().len() > 1)
-            {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        if tokio::time::timeout(limit, handed).await.is_err() {
+        let shards = join_all(groups.iter().map(|group| self.hand_over_group(group)));
+        let meta = OptionFuture::from(self.meta_group.get().map(|meta| self.hand_over_group(meta)));
+        if tokio::time::timeout(limit, join(shards, meta)).await.is_err() {
             tracing::warn!("no other node took over the leadership of some groups in time");
         }
     }
 
-    /// Transfers the group's leadership, when this node has it, to another voter.
+    /// Transfers the group's leadership, when this node has it, to another voter, and waits until it has ended.
     async fn hand_over_group<M: Machine>(&self, group: &Group<M>) {
-        if group.is_leader()
-            && let Some(heir) = self.best_heir(group, None)
-        {
-            // A group that failed has nothing to hand over.
-            group.offer_to(heir).await;
+        let mut heir = None;
+        while group.raft.is_leader() && group.voters().len() > 1 {
+            if heir.is_none() && group.is_leader() {
+                heir = group.offer_to(self.heirs_in(group)).await;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
-    /// Returns the live voter that has most of the log, apart from this node and the `excluded` one.
-    fn best_heir<M: Machine>(&self, group: &Group<M>, excluded: Option<NodeId>) -> Option<NodeId> {
-        // Learners have the log, too.
-        let voters = group.voters();
-        let is_fit =
-            |node: NodeId| node != self.node && self.liveness.is_up(node) && self.health.could_lead(node, group.id);
-        let heirs = group.matched().into_iter().map(|(node, matched)| (NodeId(node), matched));
-        let heirs = heirs.filter(|(node, _)| voters.contains(node) && is_fit(*node) && Some(*node) != excluded);
-        heirs.max_by_key(|(node, matched)| (self.members.may_lead(*node), *matched)).map(|(heir, _)| heir)
+    fn heirs_in<M: Machine>(&self, group: &Group<M>) -> Vec<NodeId> {
+        group.heirs(&self.liveness, |node| self.members.may_lead(node))
     }
 
     /// Takes part in replacing a peer as leader, after its process has ended.
@@ -69,14 +52,13 @@ impl Host {
 
     fn take_over_group<M: Machine>(&self, group: &Arc<Group<M>>, gone: NodeId) {
         let node = self.node;
-        if group.is_offered_to(gone)
-            && let Some(heir) = self.best_heir(group, Some(gone))
-        {
+        if group.is_offered_to(gone) {
             // openraft cannot cancel a transfer, but it can give it another target.
-            let (group, to) = (Arc::clone(group), self.members.name(heir));
-            tracing::info!(group_id = %group.id, to, "redirecting a leadership transfer, its target's process has ended");
+            let (group, mut heirs) = (Arc::clone(group), self.heirs_in(group));
+            heirs.retain(|heir| *heir != gone);
+            tracing::info!(group_id = %group.id, "redirecting a leadership transfer, its target's process has ended");
             telemetry::task::spawn(TaskKind::Background, "take over", async move {
-                group.offer_to(heir).await;
+                group.offer_to(heirs).await;
             });
         }
         if group.leader() != Some(gone) {

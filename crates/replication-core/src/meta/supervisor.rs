@@ -186,7 +186,9 @@ impl<M: Machine, K: Chores<M>> Supervisor<M, K> {
         let preferred = members.preferred(self.group.id).filter(|node| self.is_fit(*node));
         let is_quick = |node| self.group.health.sync_of(self.node, node) < BALANCE_SYNC_MAX;
         match preferred {
-            Some(node) if node != self.node && ((settled && is_quick(node)) || is_urgent) => self.lead_at(node).await,
+            Some(node) if node != self.node && ((settled && is_quick(node)) || is_urgent) => {
+                self.lead_at(node).await;
+            }
             Some(_) => {}
             None if is_draining => {
                 // To one that should not lead either it would go back and forth.
@@ -206,27 +208,29 @@ impl<M: Machine, K: Chores<M>> Supervisor<M, K> {
     /// that has most of the log.
     pub(crate) async fn lead_elsewhere(&mut self, heirs: &BTreeSet<NodeId>) {
         let members = self.meta.members();
-        let (matched, voters) = (self.group.matched(), self.group.voters());
-        let known = matched.iter().map(|(node, matched)| (NodeId(*node), *matched));
-        // A learner has no vote yet.
-        let heirs = known.filter(|(node, _)| heirs.contains(node) && voters.contains(node) && self.is_fit(*node));
-        if let Some((heir, _)) = heirs.max_by_key(|(node, matched)| (members.may_lead(*node), *matched)) {
-            self.lead_at(heir).await;
+        for heir in self.group.heirs(&self.liveness, |node| members.may_lead(node)) {
+            if heirs.contains(&heir) && self.lead_at(heir).await {
+                break;
+            }
         }
     }
 
-    async fn lead_at(&mut self, node: NodeId) {
+    /// Transfers the leadership to a node if it keeps up with the log. Returns whether it does.
+    async fn lead_at(&mut self, node: NodeId) -> bool {
         let caught_up = {
             let metrics = self.group.raft.metrics();
             let now = metrics.borrow_watched();
             let matched = now.replication.as_ref().and_then(|all| all.get(&node.0).cloned().flatten());
             matched.map_or(0, |id| id.index) + BALANCE_LAG_MAX >= now.last_log_index.unwrap_or(0)
         };
-        if caught_up && self.group.offer_to(node).await {
+        let is_offered =
+            caught_up && self.group.await_log_at(node).await && self.group.offer_to([node]).await.is_some();
+        if is_offered {
             let to = self.meta.members().name(node);
             tracing::info!(group_id = %self.group.id, to, "transferring the group's leadership to another node");
             self.duty.leading_since = Some(Instant::now());
         }
+        is_offered
     }
 
     /// Changes the group's voters towards those that the metadata wants, and reports to the metadata which they are.

@@ -17,8 +17,8 @@ pub(crate) struct Lease {
     heard: Mutex<BTreeMap<NodeId, (u64, Instant)>>,
     /// The last term in which this node has offered the leadership to another one, which may then lead at any time.
     offered: AtomicU64,
-    /// The term and the target of the last offer.
-    heir: Mutex<Option<(u64, NodeId)>>,
+    /// The term and the target of the last offer, and the time of the first in that term.
+    heir: Mutex<Option<(u64, NodeId, Instant)>>,
 }
 
 impl Lease {
@@ -33,12 +33,13 @@ impl Lease {
     /// Notes that another node may take over. Called before it is told so.
     pub(crate) fn offer(&self, term: u64, heir: NodeId) {
         self.offered.fetch_max(term, Ordering::SeqCst);
-        *self.heir.lock() = Some((term, heir));
+        let since = self.offer_in(term).map_or_else(Instant::now, |(_, since)| since);
+        *self.heir.lock() = Some((term, heir, since));
     }
 
-    /// Returns whether the last offer was made in this term, to this node.
-    pub(crate) fn is_offered(&self, term: u64, heir: NodeId) -> bool {
-        *self.heir.lock() == Some((term, heir))
+    /// Returns the target of the last offer in this term, and the time of the first.
+    pub(crate) fn offer_in(&self, term: u64) -> Option<(NodeId, Instant)> {
+        self.heir.lock().filter(|(offered, ..)| *offered == term).map(|(_, heir, at)| (heir, at))
     }
 
     /// Returns whether nobody else can have led the group up to now: `own` [has a majority](Self::has_majority), and has

@@ -205,7 +205,7 @@ fn a_leadership_transfer_whose_target_is_killed_goes_to_another_voter() {
     }
     publish(node, node.session(2), 2..=2);
     until("both are writing", || [other, target].iter().all(|at| cluster.gate(*at).held() > 0));
-    node.runtime().block_on(node.replication.hand_over(Duration::ZERO));
+    node.runtime().block_on(node.replication.hand_over(Duration::from_secs(1)));
     cluster.kill(target);
     cluster.gate(other).resume();
     check_answers(cluster.node(leader), cluster.node(leader).session(2), 2);

@@ -150,7 +150,7 @@ impl<'a> Search<'a> {
         let heir =
             peers.iter().filter(is_older).find(|peer| group.voters().contains(peer) && group.is_caught_up(**peer));
         if let Some(heir) = heir.filter(|_| is_awaited) {
-            group.offer_to(*heir).await;
+            group.offer_to([*heir]).await;
         }
     }
 }

@@ -10,7 +10,7 @@ use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use openraft::{
     async_runtime::WatchReceiver,
     errors::Fatal,
-    raft::{VoteRequest, VoteResponse},
+    raft::{TransferLeaderRequest, VoteRequest, VoteResponse},
 };
 use tokio::time::Instant;
 use types::NodeId;
@@ -37,7 +37,7 @@ const CLOCK_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) enum Cause {
     /// It has heard no leader for the lease and an election timeout.
     Timeout,
-    /// The leader's process has ended, so its lease is ignored.
+    /// The leader's process has ended, or this replica is the leader and its transfer has failed. The lease is ignored.
     LeaderGone,
 }
 
@@ -58,7 +58,8 @@ impl<M: Machine> Group<M> {
             let due = self.election_due(tried_at, timeout);
             if due.is_some_and(|due| due <= now) {
                 tried_at = Some(now);
-                elections += u32::from(self.campaign(Cause::Timeout).await?);
+                let cause = if self.raft.is_leader() { Cause::LeaderGone } else { Cause::Timeout };
+                elections += u32::from(self.campaign(cause).await?);
                 timeout = draw_timeout(&self.timers, elections);
             } else {
                 let round = rounds.after(now, self.timers.heartbeat * QUIET_BEATS);
@@ -69,10 +70,15 @@ impl<M: Machine> Group<M> {
 
     /// Returns when the next election is due; `None` while this replica leads, writes a vote, or may not stand.
     fn election_due(&self, tried_at: Option<Instant>, timeout: Duration) -> Option<Instant> {
-        if self.raft.is_leader() || !self.may_stand() {
+        let lease = self.timers.election_max;
+        if self.raft.is_leader() {
+            // A transfer ends only with an election. The other voters go first, but none of them may be able to stand.
+            let (_, offered_at) = self.leadership.offer_in(self.term()).filter(|_| self.may_stand())?;
+            return Some(tried_at.unwrap_or(offered_at).max(offered_at + lease + self.vote_delay() * 2) + timeout);
+        }
+        if !self.may_stand() {
             return None;
         }
-        let lease = self.timers.election_max;
         let voted = match self.log.vote_write() {
             Some(write) => Some(write.finished_at? + if write.vote.committed { lease } else { self.vote_delay() }),
             None => None,
@@ -118,7 +124,12 @@ impl<M: Machine> Group<M> {
             if cause == Cause::LeaderGone {
                 self.votes.succeed_in(vote.leader_id.term + 1);
             }
-            self.raft.trigger().elect(false).await?;
+            if self.raft.is_leader() {
+                // openraft starts no election at a leader, except for a transfer. One that it refuses is tried again.
+                self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, self.node.0, None)).await?.ok();
+            } else {
+                self.raft.trigger().elect(false).await?;
+            }
         } else {
             // Without the others' term, its pre-votes would be refused for ever. Nobody gets the answer, so no vote is granted.
             let vote = Vote::new(highest.leader_id.term, highest.leader_id.node_id);

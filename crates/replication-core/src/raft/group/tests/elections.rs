@@ -10,6 +10,8 @@ use crate::peers::LinkKind;
 
 /// Far longer than all configured timeouts.
 const SLOW_SYNC: Duration = Duration::from_secs(3);
+/// Far longer than all timeouts of openraft.
+const HOUR: Duration = Duration::from_secs(3600);
 
 struct Script {
     context: Context,
@@ -39,6 +41,36 @@ impl Script {
         let script = Script { context, store, group, sent: Box::pin(sent) };
         assert!(script.is_heartbeat_answered().await);
         script
+    }
+
+    /// Returns a leader in term 2, whose followers answer no append.
+    async fn leader() -> Self {
+        let mut script = Script::follower().await;
+        script.elect_in(2).await;
+        script
+    }
+
+    /// Grants what the replica asks for, until it leads in this term.
+    async fn elect_in(&mut self, term: u64) {
+        let (group, store) = (Arc::clone(&self.group), Arc::clone(&self.store));
+        let elected = until(|| store.sync() == 0 && group.raft.is_leader() && group.term() == term);
+        tokio::select! {
+            () = elected => {}
+            () = self.grant_all() => {}
+        }
+    }
+
+    async fn grant_all(&mut self) {
+        loop {
+            let request = self.next_vote_request().await;
+            self.grant(&request);
+        }
+    }
+
+    /// Returns what the replica sends to node 2 during that time.
+    async fn sent_within(&mut self, time: Duration) -> Vec<Kind> {
+        let sent = self.sent.by_ref().take_until(tokio::time::sleep(time));
+        sent.map(|message| message.kind.unwrap()).collect().await
     }
 
     async fn is_heartbeat_answered(&self) -> bool {
@@ -132,4 +164,65 @@ async fn a_follower_that_lacks_what_it_has_acknowledged_neither_answers_nor_vote
     assert_eq!(script.group.history.reverted().await.witness, NodeId(3));
     assert!(tokio::time::timeout(SLOW_SYNC, script.next_vote_request()).await.is_err());
     assert_eq!((script.ask(2, true).await, script.ask(2, false).await), (None, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_hears_nobody_asks_only_for_pre_votes_and_keeps_its_term() {
+    let mut script = Script::follower().await;
+    let sent = script.sent_within(HOUR).await;
+    assert!(!sent.is_empty() && sent.iter().all(|kind| matches!(kind, Kind::Vote(request) if request.pre_vote)));
+    assert_eq!((script.group.term(), script.store.pending()), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_only_voter_of_a_group_in_a_cluster_is_not_elected_before_it_has_heard_another_clock() {
+    let first_run = context();
+    let group = open(&first_run, Some(BTreeSet::from([NODE]))).await;
+    until(|| group.raft.is_leader() && group.applied() > 0).await;
+    let term = group.term();
+    first_run.shutdown.request("the node restarts");
+    group.raft.shutdown().await.unwrap();
+
+    let context = Context { store: first_run.store, ..context() };
+    context.health.set_needs_peers(true);
+    let group = open(&context, None).await;
+    tokio::time::sleep(HOUR).await;
+    assert_eq!((group.term(), group.raft.is_leader()), (term, false));
+    context.health.heard(NodeId(2), &p::Health { clock_ms: 1, ..p::Health::default() });
+    until(|| group.raft.is_leader()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_offers_its_leadership_only_to_a_voter_that_answers() {
+    let mut script = Script::leader().await;
+    let group = Arc::clone(&script.group);
+    assert_eq!(group.offer_to([NodeId(2), NodeId(3)]).await, None);
+    assert!(!script.sent_within(SLOW_SYNC).await.iter().any(|kind| matches!(kind, Kind::Transfer(_))));
+
+    let heir = tokio::select! {
+        heir = group.offer_to([NodeId(3), NodeId(2)]) => heir,
+        () = script.grant_all() => None,
+    };
+    assert_eq!(heir, Some(NodeId(2)));
+    assert!(script.sent_within(PAUSE).await.iter().any(|kind| matches!(kind, Kind::Transfer(to) if to.to == 2)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_stores_nothing_is_not_waited_for_longer_than_usual() {
+    let script = Script::leader().await;
+    assert_eq!(tokio::time::timeout(SLOW_SYNC, script.group.await_log_at(NodeId(2))).await, Ok(false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_whose_transfer_nobody_takes_up_is_elected_again_after_a_pre_vote() {
+    let mut script = Script::leader().await;
+    let group = Arc::clone(&script.group);
+    tokio::select! {
+        _ = group.offer_to([NodeId(2)]) => {}
+        () = script.grant_all() => {}
+    }
+    script.sent_within(HOUR).await;
+    assert_eq!(group.term(), 2, "no majority would vote for it");
+    script.elect_in(3).await;
+    assert!(!group.is_offered_to(NodeId(2)));
 }
