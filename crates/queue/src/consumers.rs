@@ -11,7 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::{ConsumerKey, SessionId, Timestamp};
 
-use crate::{CancelReason, ConsumerOptions, held::HeldMessages, machine::NEVER, number, steps::step};
+use crate::{
+    CancelReason, ConsumerOptions, frozen::COMPETITOR_SEARCH_MAX, held::HeldMessages, machine::NEVER, number,
+    steps::step,
+};
 use active::Rank;
 use ring::{Links, OtherRings, Ring};
 use times::Times;
@@ -159,13 +162,11 @@ impl Consumers {
     /// Returns true if a competing consumer passes `test`. A consumer's competitors are the single active consumer,
     /// or else all that are attached or have used `basic.get`. Among very many consumers, one is assumed to.
     pub(crate) fn may_have_competitor(&self, key: ConsumerKey, test: impl Fn(&Consumer) -> bool) -> bool {
-        /// Each consumer that ends asks this, so a longer search would be quadratic.
-        const SEARCHED_MAX: usize = 64;
         let passes = |other: &Consumer| other.key != key && test(other);
         if let Some(slot) = self.active {
             return passes(self.get(slot));
         }
-        self.by_key.len() > SEARCHED_MAX
+        self.by_key.len() > COMPETITOR_SEARCH_MAX
             || self.iter().filter(|other| other.attached || other.key.number == ConsumerKey::GET).any(passes)
     }
 

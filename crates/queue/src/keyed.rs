@@ -21,6 +21,7 @@ pub(crate) use self::{
 };
 use crate::{
     CancelReason, Cancelled, DeathReason, Reference,
+    frozen::Budget,
     held::Taken,
     lanes::Portion,
     letters::Letters,
@@ -120,12 +121,12 @@ impl Keyed {
 
 impl Queue {
     /// Publishes the wills, ends the sessions and drops the retained messages that are due, at most `budget` of them.
-    pub(crate) fn keyed_due(&mut self, budget: &mut u64, work: &mut Work<'_>) {
+    pub(crate) fn keyed_due(&mut self, budget: &mut Budget, work: &mut Work<'_>) {
         let Some(keyed) = &mut self.keyed else { return };
-        while *budget > 0
+        while budget.has_some()
             && let Some(id) = keyed.clients.first_due(work.now)
         {
-            *budget -= 1;
+            budget.spend(1);
             if keyed.clients.get(&id).is_some_and(|client| client.will.is_some()) {
                 keyed.publish_will(&id, &mut self.letters, work);
             } else {

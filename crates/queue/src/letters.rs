@@ -10,24 +10,19 @@ use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
 use crate::{
     DeadLetter, DeadLetterStrategy, DeadLetters, DeathReason, QueueConfig, Reference,
+    frozen::{Budget, LETTER_RETRY_MS, LETTER_WINDOW, LETTER_WINDOW_BYTES, STEP_MESSAGES},
     held::Taken,
     lanes::Portion,
     live::Releaser,
     machine::NEVER,
     number,
-    remains::{Remains, STEP_MESSAGES},
+    remains::Remains,
     rows::Rows,
 };
 use runs::Run;
 
 /// Shorter runs take less memory as rows.
 const RUN_LETTERS_MIN: u32 = 4;
-/// Most dead letters that may be on their way at once: more would keep no target queue busier.
-const WINDOW_LETTERS: u64 = 256;
-/// Most bytes of bodies that may be on their way at once.
-const WINDOW_BYTES: u64 = 4 * 1024 * 1024;
-/// How long a dead letter that could not be delivered waits for the next try. Unit: milliseconds.
-pub(crate) const RETRY_AFTER_MS: u64 = 1000;
 
 /// The dead letters of a queue.
 #[derive(Clone, Debug)]
@@ -165,8 +160,8 @@ impl Letters {
     /// Whether there are letters to send to the leader's node, and room for them in the window.
     pub(crate) fn has_news(&self) -> bool {
         self.told_up_to + 1 < self.next_number
-            && self.outstanding < WINDOW_LETTERS
-            && self.outstanding_bytes < WINDOW_BYTES
+            && self.outstanding < LETTER_WINDOW
+            && self.outstanding_bytes < LETTER_WINDOW_BYTES
             && (self.in_runs > 0 || self.pending.last_key().is_some_and(|(last, _)| last > self.told_up_to))
     }
 
@@ -175,11 +170,11 @@ impl Letters {
         if !self.has_news() {
             return;
         }
-        let window_end = self.unsent().take(number::narrow(WINDOW_LETTERS)).last();
+        let window_end = self.unsent().take(number::narrow(LETTER_WINDOW)).last();
         self.unpack_runs(window_end.map_or(0, |(number, _)| number));
         let mut messages = Vec::new();
         for (number, letter) in self.pending.iter_from(self.told_up_to + 1).map(Letter::from_row) {
-            if self.outstanding >= WINDOW_LETTERS || self.outstanding_bytes >= WINDOW_BYTES {
+            if self.outstanding >= LETTER_WINDOW || self.outstanding_bytes >= LETTER_WINDOW_BYTES {
                 break;
             }
             messages.push(letter.as_told(number));
@@ -208,7 +203,7 @@ impl Letters {
     /// Takes back letters that could not be delivered, to be sent again later. Returns when the first of all such
     /// letters is due.
     pub(crate) fn retry(&mut self, ranges: &[SeqRange], now: Timestamp) -> Timestamp {
-        let due = now.plus_ms(RETRY_AFTER_MS);
+        let due = now.plus_ms(LETTER_RETRY_MS);
         let letters = self.answered(ranges);
         self.retries.extend(letters.into_iter().map(|letter| (due, letter)));
         self.next_due()
@@ -220,12 +215,12 @@ impl Letters {
     }
 
     /// Gives new numbers to letters that have waited long enough, at most `budget` of them.
-    pub(crate) fn due(&mut self, now: Timestamp, budget: &mut u64) {
-        while *budget > 0
+    pub(crate) fn due(&mut self, now: Timestamp, budget: &mut Budget) {
+        while budget.has_some()
             && self.next_due() <= now
             && let Some((_, letter)) = self.retries.pop_front()
         {
-            *budget -= 1;
+            budget.spend(1);
             self.bytes -= u64::from(letter.size);
             self.push(letter);
         }
@@ -278,7 +273,7 @@ impl Letters {
         let counters = LetterCounters { dropped: self.counters.dropped + self.count(), ..self.counters };
         let (next_number, told_up_to) = (self.next_number, self.next_number - 1);
         let all = std::mem::replace(self, Letters { next_number, told_up_to, counters, ..Letters::default() });
-        if all.count() <= STEP_MESSAGES || !format.has(Capability::BoundedCommands) {
+        if all.count() <= STEP_MESSAGES.get() || !format.has(Capability::BoundedCommands) {
             return all.for_each_reference(|slots| releaser.release(slots.index, slots.count));
         }
         let unnumbered = all.retries.iter().map(|(_, letter)| letter).chain(&all.withheld);

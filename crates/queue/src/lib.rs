@@ -18,6 +18,7 @@ mod config;
 mod consumers;
 mod cost;
 mod format;
+mod frozen;
 mod garbage;
 mod held;
 mod index;

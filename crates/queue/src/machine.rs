@@ -21,10 +21,11 @@ use types::{NodeId, QueueId, SessionId, Timestamp};
 use crate::{
     Chunk, ChunkReply, ChunkResult, ConsumerInfo, Garbage, NodePresence, Outcome, Producer, QueueEnded, QueueStats,
     commands::{self, Scope},
+    frozen::{Budget, COMMAND_WORK_MIN, ENTRY_WORK_MAX, TICK_WORK_MAX},
     live::{LiveCounts, Releaser},
     moves::Moves,
     producers::Producers,
-    queue::{Queue, Work, unlimited_budget},
+    queue::{Queue, Work},
     receipts::Receipts,
     remains::Remains,
     sessions::Sessions,
@@ -37,14 +38,6 @@ pub use reissue::HeldPart;
 
 /// The deadline of a queue that has no timer.
 pub(crate) const NEVER: Timestamp = Timestamp(u64::MAX);
-
-/// The work limit of one tick, in messages moved and queues visited. That much takes a few milliseconds.
-const TICK_WORK_MAX: u64 = 10_000;
-
-/// The messages that may expire, become due or be dropped in one entry, beside one for each that it adds.
-const ENTRY_WORK_MAX: u64 = 50_000;
-/// What each further command may still do, so that small queues do not fall behind with a large one.
-const COMMAND_WORK_MIN: u64 = 16;
 
 /// The position and timestamp of a log entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -258,12 +251,12 @@ impl Machine {
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
         // No command may see anything that has expired. From data format 5 on, `Work::budget` bounds the work for messages.
-        self.with_queue_within(&mut unlimited_budget(), id, out, work)
+        self.with_queue_within(&mut Budget::unlimited(), id, out, work)
     }
 
     fn with_queue_within<R>(
         &mut self,
-        budget: &mut u64,
+        budget: &mut Budget,
         id: QueueId,
         out: &mut Outcome,
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
@@ -271,9 +264,9 @@ impl Machine {
         self.finish_closing(id, out);
         let latest = self.latest_time();
         let allowed = if self.has(Capability::BoundedCommands) {
-            ENTRY_WORK_MAX.saturating_sub(self.entry_work).max(COMMAND_WORK_MIN)
+            Budget::of(ENTRY_WORK_MAX.get().saturating_sub(self.entry_work).max(COMMAND_WORK_MIN.get()))
         } else {
-            unlimited_budget()
+            Budget::unlimited()
         };
         let queue = Arc::make_mut(self.queues.get_mut(&id)?);
         let mut context = Work {
@@ -306,10 +299,10 @@ impl Machine {
         }
         let enqueued = queue.counters.enqueued;
         let result = queue.end.is_none().then(|| work(queue, &mut context));
-        context.budget = context.budget.saturating_add(queue.counters.enqueued - enqueued);
+        context.budget.add(queue.counters.enqueued - enqueued);
         queue.drop_overflow(&mut context);
         queue.note_progress(&context);
-        self.entry_work += allowed.saturating_sub(context.budget);
+        self.entry_work += allowed.left().saturating_sub(context.budget.left());
         queue.drop_departed_keys(&mut context);
         queue.forget_buried(&mut context);
         queue.await_letters(&context, has_prepared);
@@ -359,16 +352,16 @@ impl Machine {
         let mut releaser = Releaser::new(&mut self.live, &mut out.dead);
         self.remains.release(&mut releaser);
         releaser.finish();
-        self.continue_closing(ENTRY_WORK_MAX / 2, out);
-        let mut budget = TICK_WORK_MAX;
-        while budget > 0
-            && (self.entry_work < ENTRY_WORK_MAX || !self.has(Capability::BoundedCommands))
+        self.continue_closing(ENTRY_WORK_MAX.get() / 2, out);
+        let mut budget = Budget::of(TICK_WORK_MAX.get());
+        while budget.has_some()
+            && (self.entry_work < ENTRY_WORK_MAX.get() || !self.has(Capability::BoundedCommands))
             && let Some((_, id)) = self.first_due(self.time)
         {
-            budget -= 1;
+            budget.spend(1);
             self.with_queue_within(&mut budget, id, out, |_, _| ());
         }
-        self.with_streams(&Scope::default(), out, |streams, cx| streams.tick(&mut budget, cx));
+        self.with_streams(&Scope::default(), out, |streams, cx| streams.tick(budget.for_streams(), cx));
     }
 
     /// Returns the first deadline, if it is due by then, and its queue.

@@ -22,7 +22,6 @@ mod settle;
 
 pub(crate) use catch_up::Fate;
 pub(crate) use delayed::TAIL;
-pub(crate) use due::unlimited_budget;
 pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
 pub use find::Place;
 pub(crate) use prepared::{Lock, LockKey};
@@ -40,6 +39,7 @@ use crate::{
     CancelReason, Cancelled, ConsumerOptions, DeadLetterStats, DeadLetters, DeathReason, Delivery, EndReason, Overflow,
     QueueConfig, QueueStats, Reference,
     consumers::{Consumer, Consumers},
+    frozen::Budget,
     index::DeliveryIndex,
     keyed::Keyed,
     lanes::Lanes,
@@ -178,7 +178,7 @@ pub(crate) struct Work<'a> {
     /// Collects the positions of messages that die, if the queue has an index.
     pub(crate) buried: Option<Vec<u64>>,
     /// The messages that may still expire, become due or be dropped. The rest is left to ticks.
-    pub(crate) budget: u64,
+    pub(crate) budget: Budget,
     /// Set if deliveries from the index were left to ticks.
     pub(crate) has_more_to_deliver: bool,
     /// Takes the messages of a large purge.
@@ -234,7 +234,7 @@ impl Queue {
         }
         let before = std::mem::replace(&mut self.config, Arc::new(config.clone()));
         self.elect();
-        self.retain(&mut 0, work);
+        self.retain(&mut Budget::of(0), work);
         if before.grouping != config.grouping {
             self.regroup(before.grouping.as_deref(), work.now);
         }
@@ -287,7 +287,7 @@ impl Queue {
         // Deliveries use up the room that unlabelled messages had, and a dropped message can free its group.
         while self.index.is_some()
             && self.config.overflow == Overflow::DropHead
-            && work.budget > 0
+            && work.budget.has_some()
             && !self.is_catching_up()
             && self.is_over()
         {

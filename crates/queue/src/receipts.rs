@@ -10,14 +10,7 @@ use std::{
 
 use types::{QueueId, Timestamp};
 
-/// The most sources that are remembered. The tenant that has the most loses its least recently used one.
-const SOURCES_MAX: usize = 4096;
-/// The time after which an unused source may be forgotten: a week. Unit: milliseconds.
-const UNUSED_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
-/// The most runs of positions for one source. The lowest is forgotten first. A link has fewer messages in flight.
-const RUNS_MAX: usize = 4096;
-/// The most rejections that are remembered for one source.
-const REJECTIONS_MAX: usize = 16 * 1024;
+use crate::frozen::{RECEIPT_REJECTIONS_MAX, RECEIPT_RUNS_MAX, RECEIPTS_MAX, UNUSED_RECEIPT_MS};
 
 /// The receipts of all sources.
 #[derive(Clone, Debug, Default)]
@@ -42,8 +35,8 @@ impl Receipts {
             let tenant = if known.tenant == tenant { tenant } else { 0 };
             return Receipt { used_at: now, tenant, ..Arc::unwrap_or_clone(known) };
         }
-        self.0.retain(|_, receipt| receipt.used_at.plus_ms(UNUSED_MS_MAX) > now);
-        if self.0.len() >= SOURCES_MAX {
+        self.0.retain(|_, receipt| receipt.used_at.plus_ms(UNUSED_RECEIPT_MS) > now);
+        if self.0.len() >= RECEIPTS_MAX {
             self.evict();
         }
         Receipt { used_at: now, tenant, ..Receipt::default() }
@@ -98,7 +91,7 @@ impl Receipt {
             self.rejections.remove(&rejection);
         }
         let is_known = self.has(position);
-        if !is_known && self.rejections.len() + rejected_by.len() > REJECTIONS_MAX {
+        if !is_known && self.rejections.len() + rejected_by.len() > RECEIPT_REJECTIONS_MAX {
             return;
         }
         self.rejections.extend(rejected_by.iter().map(|queue| (position, *queue)));
@@ -117,7 +110,7 @@ impl Receipt {
             Some((_, before)) if *before + 1 == position => *before = last,
             _ => drop(self.runs.insert(position, last)),
         }
-        if self.runs.len() > RUNS_MAX {
+        if self.runs.len() > RECEIPT_RUNS_MAX {
             self.runs.pop_first();
         }
     }
@@ -133,7 +126,7 @@ mod tests {
         [3, 1, u64::MAX, 0, 2, 2].into_iter().for_each(|position| receipt.note(position, &[]));
         assert_eq!(receipt.runs, [(0, 3), (u64::MAX, u64::MAX)].into());
         (5..10_000).for_each(|half| receipt.note(half * 2, &[]));
-        assert_eq!(receipt.runs.len(), RUNS_MAX);
+        assert_eq!(receipt.runs.len(), RECEIPT_RUNS_MAX);
         assert_eq!([0, 19_997, 19_998].map(|position| receipt.is_new(position, QueueId(1))), [true, true, false]);
     }
 
@@ -141,7 +134,7 @@ mod tests {
     fn a_message_whose_rejection_has_no_room_stays_new() {
         let mut receipt = Receipt::default();
         (0..20_000).for_each(|position| receipt.note(position, &[QueueId(2)]));
-        assert_eq!(receipt.rejections.len(), REJECTIONS_MAX);
+        assert_eq!(receipt.rejections.len(), RECEIPT_REJECTIONS_MAX);
         assert!((0..20_000).all(|position| receipt.is_new(position, QueueId(2))));
     }
 
@@ -166,7 +159,7 @@ mod tests {
             (receipts.0.len(), receipts.0.keys().next().copied())
         };
         (0..4096).for_each(|source| assert_eq!(use_at(source, source).1, Some(0)));
-        assert_eq!(use_at(5000, 5000), (SOURCES_MAX, Some(1)));
-        assert_eq!(use_at(6000, 4999 + UNUSED_MS_MAX), (2, Some(5000)));
+        assert_eq!(use_at(5000, 5000), (RECEIPTS_MAX, Some(1)));
+        assert_eq!(use_at(6000, 4999 + UNUSED_RECEIPT_MS), (2, Some(5000)));
     }
 }

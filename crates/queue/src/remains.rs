@@ -4,10 +4,7 @@
 
 use std::collections::VecDeque;
 
-use crate::{Reference, letters::Letters, live::Releaser, number, pile::Pile};
-
-/// The messages that one command or tick releases.
-pub(crate) const STEP_MESSAGES: u64 = 100_000;
+use crate::{Reference, frozen::STEP_MESSAGES, letters::Letters, live::Releaser, number, pile::Pile};
 
 /// Messages that no queue has any more, in the order in which they are released.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +49,7 @@ impl Remains {
 
     /// Releases one step.
     pub(crate) fn release(&mut self, releaser: &mut Releaser<'_>) {
-        self.take(STEP_MESSAGES, |messages| {
+        self.take(STEP_MESSAGES.get(), |messages| {
             crate::steps::step();
             releaser.release(messages.index, messages.count);
         });

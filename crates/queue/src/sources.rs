@@ -5,10 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::{QueueId, SeqRange};
 
-use crate::{Mark, steps::step};
-
-/// How many refused numbers are remembered for each source: more than are on their way at once.
-const REFUSED_MAX: usize = 1024;
+use crate::{Mark, frozen::REFUSED_LETTERS_MAX, steps::step};
 
 /// All queues whose dead letters this group has taken in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,7 +39,7 @@ impl Sources {
     /// stay new. All others are done with in the source.
     pub(crate) fn advance(&mut self, queue: QueueId, last: u64, in_flight: &[SeqRange]) {
         let numbers = in_flight.iter().flat_map(|range| range.first..=range.last.min(last));
-        let numbers: BTreeSet<u64> = numbers.take(REFUSED_MAX).collect();
+        let numbers: BTreeSet<u64> = numbers.take(REFUSED_LETTERS_MAX).collect();
         self.change(queue, |queues| {
             let Source { up_to, refused } = queues.entry(queue).or_default();
             refused.retain(|number| *number > last || numbers.contains(number));
@@ -58,7 +55,7 @@ impl Sources {
             source.up_to = source.up_to.max(number);
             if !refused {
                 source.refused.remove(&number);
-            } else if source.refused.insert(number) && source.refused.len() > REFUSED_MAX {
+            } else if source.refused.insert(number) && source.refused.len() > REFUSED_LETTERS_MAX {
                 source.refused.pop_first();
             }
         });

@@ -9,11 +9,8 @@ use types::{QueueId, SessionId};
 
 pub(crate) use self::read::{consumers, peek, stats};
 use crate::{
-    CancelReason, Cancelled, Command, Machine, Outcome, Refusal, Reply,
-    commands::Scope,
-    legacy_stream,
-    live::Releaser,
-    remains::{Remains, STEP_MESSAGES},
+    CancelReason, Cancelled, Command, Machine, Outcome, Refusal, Reply, commands::Scope, frozen::STEP_MESSAGES,
+    legacy_stream, live::Releaser, remains::Remains,
 };
 
 impl References for Releaser<'_> {
@@ -44,7 +41,7 @@ impl References for InSteps<'_> {
 
     fn release_runs(&mut self, dropped: stream::Index) {
         match &mut self.remains {
-            Some(remains) if dropped.messages() > STEP_MESSAGES => remains.add_runs(dropped),
+            Some(remains) if dropped.messages() > STEP_MESSAGES.get() => remains.add_runs(dropped),
             Some(_) | None => self.releaser.release_runs(dropped),
         }
     }

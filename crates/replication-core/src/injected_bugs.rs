@@ -1,7 +1,7 @@
 //! Deliberate bugs that the tests of the simulation switch on, to check that it finds them. A product build has none.
 
 #[cfg(feature = "injected-bugs")]
-pub use queue::injected_bugs::IMPATIENT_EXPIRY;
+pub use queue::injected_bugs::{IMPATIENT_EXPIRY, TINY_BUDGETS};
 use stream::bug;
 #[cfg(feature = "injected-bugs")]
 pub use stream::injected_bugs::{LOSE_OFFSET_IN_CHECKPOINT, SKIP_DEDUPLICATION, TWO_ACTIVE_MEMBERS};

@@ -10,6 +10,7 @@ use crate::{
 };
 
 /// The most entries of one stream, of both kinds together. With the longest names they take about 30 MB on each replica.
+/// Part of the data format.
 pub const ENTRIES_MAX: usize = 65_536;
 
 /// The kind of an entry. Each kind has its own names.

@@ -12,9 +12,10 @@ pub use self::read::{GENERATION_SIZE, StreamPart, StreamStart, StreamState, gene
 
 /// Runs in a block. A checkpoint shares the blocks, so a change beside it copies 12 KiB.
 const BLOCK_RUNS: usize = 256;
-/// The weight of a message beside its body, so that empty ones fill a stream, too. Unit: bytes.
+/// The weight of a message beside its body, so that empty ones fill a stream, too. Part of the data format. Unit: bytes.
 const MESSAGE_BYTES: u64 = 32;
-/// Old messages are dropped at multiples of this, so that they cost the log one tick at most in that time. Unit: milliseconds.
+/// Old messages are dropped at multiples of this, so that they cost the log one tick at most in that time. Part of the
+/// data format. Unit: milliseconds.
 const AGE_STEP_MS: u64 = 1000;
 
 /// The limits by which a stream drops its oldest messages.

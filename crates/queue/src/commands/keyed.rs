@@ -6,6 +6,7 @@ use types::{MessageRef, QueueId};
 use super::Scope;
 use crate::{
     KeyedCommand, Machine, NewRetained, NewWill, Outcome, Refusal, Reply, SlotRange,
+    frozen::Budget,
     keyed::{Record, RetainedChange, Will},
     queue::{Queue, Work},
 };
@@ -20,7 +21,7 @@ pub(super) fn apply(
     machine.adopt(Capability::ClientIds, out);
     let reply = machine.with_queue(queue, out, |state, work| {
         let reply = apply_to(state, scope, number, command, work);
-        state.keyed_due(&mut 0, work);
+        state.keyed_due(&mut Budget::of(0), work);
         reply.unwrap_or(Reply::Refused(Refusal::NoSuchConsumer))
     });
     reply.unwrap_or(Reply::Refused(Refusal::NoSuchQueue))

@@ -4,17 +4,19 @@ use bytes::Bytes;
 use types::Timestamp;
 
 use super::{DeliveryIndex, LOW_BITS, Label, LabelJob, MessageKey, Scan, low_bits};
-use crate::{Grouping, held::Taken, lanes::Lanes, machine::NEVER};
+use crate::{
+    Grouping,
+    frozen::{IDLE_COLUMN_BYTES_MAX, IDLE_COLUMN_MS},
+    held::Taken,
+    lanes::Lanes,
+    machine::NEVER,
+};
 
 /// The most columns of a queue. Each costs an evaluation for every message.
 pub const COLUMNS_MAX: u8 = 128;
 /// Set in the top byte of a column's match keys, beside its number. It keeps them apart from those of owners.
 const COLUMN_BIT: u8 = 0x80;
 const _: () = assert!(COLUMNS_MAX <= COLUMN_BIT, "the number of a column must fit below the bit");
-/// How long a column outlives its last consumer. Frameworks create a consumer for each receive. Unit: milliseconds.
-const IDLE_MS: u64 = 60_000;
-/// A longer definition ends with its last consumer. It is costly, and mostly a list of ids that never comes again. Unit: bytes.
-const IDLE_BYTES_MAX: usize = 1024;
 /// The most labels and values of one job. Applying that many takes a few milliseconds.
 const JOB_LABELS_MAX: usize = 2048;
 /// With more groups than this, a job has a quarter of that. Each label then misses the processor's cache, and copies a
@@ -71,7 +73,8 @@ impl DeliveryIndex {
         let Some(column) = self.columns.get_mut(&number) else { return };
         column.consumers = column.consumers.saturating_sub(1);
         if column.consumers == 0 {
-            column.ends_at = if column.definition.len() > IDLE_BYTES_MAX { now } else { now.plus_ms(IDLE_MS) };
+            column.ends_at =
+                if column.definition.len() > IDLE_COLUMN_BYTES_MAX { now } else { now.plus_ms(IDLE_COLUMN_MS) };
         }
     }
 

@@ -9,10 +9,7 @@ use capabilities::{Capability, DataFormat};
 use types::{ConsumerKey, Timestamp};
 
 use super::{DeliveryIndex, MATCH_ALL, MessageKey, Row, Table, skipped::Skipped};
-use crate::{consumers::Consumer, steps::step};
-
-/// In data format 4, a consumer gets nothing that lies behind this many messages which it has declined.
-const DECLINED_MAX: usize = 1024;
+use crate::{consumers::Consumer, frozen::DECLINED_MAX, steps::step};
 
 /// The position of a message, and a consumer that has declined it.
 type Refusals = BTreeSet<(u64, ConsumerKey)>;

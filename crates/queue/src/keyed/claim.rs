@@ -12,12 +12,9 @@ use super::{
 };
 use crate::{
     CancelReason, Cancelled, Refusal, Reply,
+    frozen::{Budget, WILL_WAIT_MS},
     queue::{Queue, Work},
 };
-
-/// The longest that a claim waits for the last will to be routed: a subscriber's queue without a majority must not keep the
-/// device out. Unit: milliseconds.
-const WILL_WAIT_MS: u64 = 1000;
 
 /// The effects of a claim on the session that its client id has.
 #[derive(Clone, Copy)]
@@ -157,8 +154,7 @@ impl Queue {
         keyed.clients.disown(consumer, work.now, work.latest);
         work.cancelled.push(Cancelled { consumer, queue: work.id, reason });
         // All else that was due has been done before this command.
-        let mut budget = u64::MAX;
-        self.keyed_due(&mut budget, work);
+        self.keyed_due(&mut Budget::unlimited(), work);
     }
 
     /// Returns since when claims wait for a client id, and the session of the last.

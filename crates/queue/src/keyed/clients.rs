@@ -6,17 +6,13 @@ use bytes::Bytes;
 use types::{ConsumerKey, ShortStr, Timestamp};
 
 use super::{DISCARDED_NOTE, Earlier, Record, RetainedChange, SessionUser};
-use crate::{Reply, machine::NEVER, number};
+use crate::{
+    Reply,
+    frozen::{CLIENT_WEIGHT, CLIENTS_WEIGHT_MAX, ENDED_CLIENT_MS, NOTE_WEIGHT},
+    machine::NEVER,
+    number,
+};
 
-/// The weight beyond which all sessions of a queue together do not grow. Unit: bytes.
-const WEIGHT_MAX: usize = 256 * 1024 * 1024;
-/// About the memory of a session, beside its id, will and notes. Unit: bytes.
-const CLIENT_WEIGHT: usize = 256;
-/// About the memory of a note, beside its name and value. Unit: bytes.
-const NOTE_WEIGHT: usize = 96;
-
-/// The time for which a session is known after it has expired, while its queues end in other groups. Unit: milliseconds.
-const ENDED_MS: u64 = 10_000;
 /// The prefix of the notes by which a protocol takes a client's message for a duplicate. Outdated ones would drop new messages.
 const INBOUND: &[u8] = b"i";
 /// The prefix of the notes that name a session's shared subscriptions.
@@ -111,7 +107,7 @@ impl ClientState {
         match &self.will {
             Some(will) => will.delay_ms.min(self.expiry_ms),
             // Queues whose client id is unknown pass for an imported session, which any user resumes.
-            None => self.expiry_ms.max(self.discarded_ms()).saturating_add(ENDED_MS),
+            None => self.expiry_ms.max(self.discarded_ms()).saturating_add(ENDED_CLIENT_MS),
         }
     }
 
@@ -169,7 +165,7 @@ impl Clients {
 
     pub(super) fn has_room_for(&self, id: &ShortStr, will: Option<&Will>) -> bool {
         let old = self.by_id.get(id).map_or(0, |old| weight(id, old.will.as_deref()));
-        self.weight - old + weight(id, will) <= WEIGHT_MAX
+        self.weight - old + weight(id, will) <= CLIENTS_WEIGHT_MAX
     }
 
     /// Adds a session. Returns false if its id or its owner had one, which only a damaged snapshot can cause.
@@ -215,7 +211,7 @@ impl Clients {
     pub(crate) fn note(&mut self, owner: ConsumerKey, notes: &[(ShortStr, Bytes)]) -> bool {
         let added: usize = notes.iter().map(|(name, value)| note_weight(name, value)).sum();
         let client = self.by_owner.get(&owner).and_then(|id| self.by_id.get_mut(id));
-        let Some(client) = client.filter(|_| self.weight + added <= WEIGHT_MAX) else { return false };
+        let Some(client) = client.filter(|_| self.weight + added <= CLIENTS_WEIGHT_MAX) else { return false };
         self.weight += added;
         for (name, value) in notes {
             // Copies, since a slice would keep its whole log entry in memory.

@@ -11,10 +11,14 @@ use super::{
     Quota, Record,
     seek::{Comparison, compare},
 };
-use crate::{PEEKED_MAX, Peeked, machine::NEVER, number, queue::Work};
+use crate::{
+    PEEKED_MAX, Peeked,
+    frozen::{Budget, RETAINED_SCAN_MAX},
+    machine::NEVER,
+    number,
+    queue::Work,
+};
 
-/// The most keys that one scan looks at.
-const SCANNED_MAX: usize = 4096;
 /// The size of the messages at which a scan ends. Unit: bytes.
 const PAGE_BYTES: u64 = 1024 * 1024;
 /// About the memory of one message, beside its key. Unit: bytes.
@@ -87,11 +91,11 @@ impl Retention {
         self.by_key.insert(key, retained).is_none()
     }
 
-    pub(super) fn expire(&mut self, budget: &mut u64, work: &mut Work<'_>) {
-        while *budget > 0
+    pub(super) fn expire(&mut self, budget: &mut Budget, work: &mut Work<'_>) {
+        while budget.has_some()
             && let Some((_, key)) = self.by_expiry.first().filter(|(at, _)| *at <= work.now)
         {
-            *budget -= 1;
+            budget.spend(1);
             self.remove(key.clone(), work);
         }
     }
@@ -99,7 +103,7 @@ impl Retention {
     /// Returns the next page of matches, for one pattern after the other.
     pub(crate) fn scan(&self, patterns: &[ShortStr], mut from: &[u8]) -> Peeked {
         let mut page = Peeked::default();
-        let mut budget = SCANNED_MAX;
+        let mut budget = Budget::of(RETAINED_SCAN_MAX);
         let mut bytes = 0;
         for pattern in patterns {
             let mut count = 0;
@@ -123,7 +127,7 @@ impl Retention {
     /// Deletes the next page of matches.
     pub(crate) fn delete(&mut self, pattern: &[u8], from: &[u8], work: &mut Work<'_>) -> Peeked {
         let mut keys = Vec::new();
-        let mut budget = SCANNED_MAX;
+        let mut budget = Budget::of(RETAINED_SCAN_MAX);
         let next_key = self.walk(pattern, from, &mut budget, |key, _| {
             keys.push(key.clone());
             ControlFlow::Continue(())
@@ -139,7 +143,7 @@ impl Retention {
         &self,
         pattern: &[u8],
         from: &[u8],
-        budget: &mut usize,
+        budget: &mut Budget,
         mut visit: impl FnMut(&ShortStr, Record) -> ControlFlow<()>,
     ) -> Option<ShortStr> {
         let seek = |from: &[u8]| self.by_key.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
@@ -148,7 +152,7 @@ impl Retention {
             let (key, retained) = candidates.next()?;
             match compare(pattern, key.as_bytes()) {
                 Comparison::End => return None,
-                _ if *budget == 0 => return Some(key.clone()),
+                _ if !budget.has_some() => return Some(key.clone()),
                 Comparison::Match => {
                     if visit(key, retained.record).is_break() {
                         return Some(key.clone());
@@ -157,7 +161,7 @@ impl Retention {
                 Comparison::Next => {}
                 Comparison::Seek(next) => candidates = seek(&next),
             }
-            *budget -= 1;
+            budget.spend(1);
         }
     }
 

@@ -1,10 +1,10 @@
 //! Finds and removes ready messages by their positions, whatever their priority.
 
 use super::{Lane, Lanes};
-use crate::held::Taken;
-
-/// The most messages that one command takes out of their runs. That takes about a millisecond.
-const SPLIT_MAX: u64 = 8192;
+use crate::{
+    frozen::{Budget, SPLIT_MAX},
+    held::Taken,
+};
 
 impl Lanes {
     /// Returns the messages of several lanes from a position on, ascending.
@@ -48,15 +48,15 @@ impl Lanes {
         let has_it =
             |lane: &&mut Lane| lane.backlog.runs_from(position).next().is_some_and(|run| run.position == position);
         let Some(Lane { backlog, loose }) = self.iter_mut().find(has_it) else { return true };
-        let mut budget = SPLIT_MAX;
+        let mut budget = Budget::of(SPLIT_MAX.get());
         while let Some((head, _)) = backlog.head()
             && head < position
         {
-            if budget == 0 {
+            if !budget.has_some() {
                 return false;
             }
-            backlog.take(budget.min(position - head), |piece| {
-                budget -= u64::from(piece.count);
+            backlog.take(budget.left().min(position - head), |piece| {
+                budget.spend(piece.count.into());
                 (0..piece.count).for_each(|at| _ = loose.insert(&Taken::of_piece(piece, at)));
             });
         }

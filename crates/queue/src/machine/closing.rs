@@ -5,11 +5,11 @@
 use capabilities::Capability;
 use types::{QueueId, SessionId};
 
-use super::{COMMAND_WORK_MIN, ENTRY_WORK_MAX};
-use crate::{Machine, Outcome, number};
-
-/// What ending a session in one queue takes of an entry's work. It is high because all groups of a thread do that at once.
-const CLOSING_WORK: u64 = 100;
+use crate::{
+    Machine, Outcome,
+    frozen::{CLOSING_WORK, COMMAND_WORK_MIN, ENTRY_WORK_MAX},
+    number,
+};
 
 impl Machine {
     /// Ends sessions in queues and streams. The caller has removed these pairs from the index.
@@ -18,11 +18,11 @@ impl Machine {
         pairs: impl ExactSizeIterator<Item = (SessionId, QueueId)>,
         out: &mut Outcome,
     ) {
-        let are_few = number::count(pairs.len()) <= COMMAND_WORK_MIN;
+        let are_few = number::count(pairs.len()) <= COMMAND_WORK_MIN.get();
         for (session, id) in pairs {
-            let has_budget = are_few || self.entry_work < ENTRY_WORK_MAX;
+            let has_budget = are_few || self.entry_work < ENTRY_WORK_MAX.get();
             if has_budget || !self.has(Capability::BoundedCommands) || self.is_stream(id) {
-                self.entry_work += CLOSING_WORK;
+                self.entry_work += CLOSING_WORK.get();
                 self.close_session_in(id, session, out);
             } else {
                 self.closing.insert((id, session), self.is_node_loss);
@@ -39,7 +39,7 @@ impl Machine {
         let was_node_loss = self.is_node_loss;
         for ((_, session), is_node_loss) in self.take_closing(id) {
             self.is_node_loss = is_node_loss;
-            self.entry_work += CLOSING_WORK;
+            self.entry_work += CLOSING_WORK.get();
             self.close_session_in(id, session, out);
         }
         self.is_node_loss = was_node_loss;

@@ -5,10 +5,7 @@ use std::sync::Arc;
 use capabilities::Capability;
 use types::Timestamp;
 
-use crate::{Machine, Reply, injected_bugs};
-
-/// A tick that is later than this shows that the group was unavailable. Unit: milliseconds.
-const LATE_MS: u64 = 1000;
+use crate::{Machine, Reply, frozen::LATE_TICK_MS, injected_bugs};
 
 /// What is known of the time of the entry that is being applied.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,8 +22,9 @@ impl Machine {
         let before = self.time;
         self.time = before.max(proposed_at);
         self.entry_time = EntryTime { gap_ms: self.time.0 - before.0, latest: self.time };
-        let is_missed = |(deadline, _): (Timestamp, _)| before < deadline && deadline.plus_ms(LATE_MS) < proposed_at;
-        if self.entry_time.gap_ms > LATE_MS && self.first_due(self.time).is_some_and(is_missed) {
+        let is_missed =
+            |(deadline, _): (Timestamp, _)| before < deadline && deadline.plus_ms(LATE_TICK_MS) < proposed_at;
+        if self.entry_time.gap_ms > LATE_TICK_MS && self.first_due(self.time).is_some_and(is_missed) {
             self.resume();
         }
     }

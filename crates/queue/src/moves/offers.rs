@@ -8,10 +8,7 @@ use std::{
 use types::{QueueId, Timestamp};
 
 use super::Tables;
-use crate::{Enqueue, Machine};
-
-/// A message that was in doubt when the tracking began is sent again within this time. Unit: milliseconds.
-const RESEND_MS_MAX: u64 = 5 * 60 * 1000;
+use crate::{Enqueue, Machine, frozen::RESEND_MS_MAX};
 
 /// The key of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,14 +9,10 @@ use super::{Export, Tables};
 use crate::{
     Machine, Outcome, Reference, Refusal,
     commands::Scope,
+    frozen::{MOVE_AHEAD_MS_MAX, MOVE_BEHIND_MS_MAX},
     live::{LiveCounts, Releaser},
     machine::NEVER,
 };
-
-/// The most by which an arriving queue may advance the time of a group. Unit: milliseconds.
-const AHEAD_MS_MAX: u64 = 2000;
-/// The most by which its time may be behind, which includes the time since it was frozen. Unit: milliseconds.
-const BEHIND_MS_MAX: u64 = 60_000;
 
 /// The data of an attempt. The group counts all its references.
 #[derive(Clone, Debug, Default)]
@@ -95,7 +91,8 @@ impl Machine {
         if !counts.iter().all(fits) || inactive.queues().any(|id| self.has_queue(id) || self.has_ended(id)) {
             return Err(Refusal::Malformed);
         }
-        if inactive.time > self.time.plus_ms(AHEAD_MS_MAX) || self.time > inactive.time.plus_ms(BEHIND_MS_MAX) {
+        if inactive.time > self.time.plus_ms(MOVE_AHEAD_MS_MAX) || self.time > inactive.time.plus_ms(MOVE_BEHIND_MS_MAX)
+        {
             return Err(Refusal::TimesDiffer);
         }
         counts.iter().for_each(|(index, count)| self.live.restore(index, count).expect("the sums were checked"));

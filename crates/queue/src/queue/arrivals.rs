@@ -4,14 +4,11 @@ use capabilities::Capability;
 use types::Timestamp;
 
 use super::{Queue, Work};
-use crate::{held::Taken, lanes::Lanes};
-
-/// The least time between two marks. Unit: milliseconds.
-const INTERVAL_MS: u64 = 1000;
-/// Marks are merged if they span less than this part of their age. A day of traffic then has some 400.
-const AGE_PARTS: u64 = 32;
-/// The number of new marks after which the old ones are merged.
-const THINNED_EVERY: usize = 8;
+use crate::{
+    frozen::{ARRIVAL_AGE_PARTS, ARRIVAL_INTERVAL_MS, ARRIVALS_THINNED_EVERY},
+    held::Taken,
+    lanes::Lanes,
+};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Arrivals {
@@ -53,7 +50,7 @@ impl Queue {
             return;
         }
         let last = self.arrivals.marks.as_ref().and_then(|marks| marks.last());
-        if last.map_or(self.arrivals.first, |(_, time)| *time).plus_ms(INTERVAL_MS) <= work.now {
+        if last.map_or(self.arrivals.first, |(_, time)| *time).plus_ms(ARRIVAL_INTERVAL_MS) <= work.now {
             self.add_mark(work);
         }
     }
@@ -62,7 +59,7 @@ impl Queue {
         let marks = self.arrivals.marks.get_or_insert_default();
         marks.pop_if(|(position, _)| *position == self.next_position);
         marks.push((self.next_position, work.now));
-        let is_thinned = marks.len().is_multiple_of(THINNED_EVERY);
+        let is_thinned = marks.len().is_multiple_of(ARRIVALS_THINNED_EVERY);
         if is_thinned {
             **marks = thinned(marks, work.now);
         }
@@ -90,7 +87,7 @@ fn thinned(marks: &[(u64, Timestamp)], now: Timestamp) -> Vec<(u64, Timestamp)> 
     let mut kept = vec![marks[0]];
     for (mark, (_, end)) in marks[1..].iter().zip(&marks[2..]) {
         let (_, start) = kept[kept.len() - 1];
-        if end.0.saturating_sub(start.0) > now.0.saturating_sub(end.0) / AGE_PARTS {
+        if end.0.saturating_sub(start.0) > now.0.saturating_sub(end.0) / ARRIVAL_AGE_PARTS {
             kept.push(*mark);
         }
     }

@@ -9,14 +9,13 @@ use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Verdict, Work};
-use crate::{Overflow, Reference, SettlementKind, held::Taken, lanes::Lanes, pile::Pile};
-
-/// A command deals with this many held messages itself, even if its entry has no budget left.
-const AT_ONCE_MESSAGES: u64 = 1000;
-/// A message with labels counts as this many in a work budget, because each update of the index takes some microseconds.
-const INDEXED_WEIGHT: u64 = 16;
-/// The most messages whose labels or keys one command looks at.
-pub(crate) const INDEXED_STEP_MESSAGES: u64 = 16_384;
+use crate::{
+    Overflow, Reference, SettlementKind,
+    frozen::{AT_ONCE_MESSAGES, Budget, INDEXED_WEIGHT},
+    held::Taken,
+    lanes::Lanes,
+    pile::Pile,
+};
 
 /// The unfinished work of a queue.
 #[derive(Clone, Debug, Default)]
@@ -102,7 +101,7 @@ impl Queue {
     /// Notes which work is left after a command or a step, and has the next tick continue it.
     #[inline]
     pub(crate) fn note_progress(&mut self, work: &Work<'_>) {
-        if work.budget > 0 && self.behind.is_none() {
+        if work.budget.has_some() && self.behind.is_none() {
             return;
         }
         let was_catching_up = self.is_catching_up();
@@ -133,7 +132,7 @@ impl Queue {
         let weight = self.weight();
         let consumer = self.consumers.get_mut(slot);
         let most = consumer.held.count().min(range.last.saturating_sub(range.first).saturating_add(1));
-        if most <= AT_ONCE_MESSAGES || !work.format.has(Capability::BoundedCommands) {
+        if most <= AT_ONCE_MESSAGES.get() || !work.format.has(Capability::BoundedCommands) {
             return false;
         }
         let kind = match verdict {
@@ -143,8 +142,8 @@ impl Queue {
             Verdict::Decline { .. } | Verdict::Withdraw | Verdict::Withhold | Verdict::Recall => return false,
         };
         let cost = consumer.held.count_in(range) * weight;
-        if cost <= work.budget.max(AT_ONCE_MESSAGES * weight) {
-            work.budget = work.budget.saturating_sub(cost);
+        if cost <= work.budget.left().max(AT_ONCE_MESSAGES.get() * weight) {
+            work.budget.spend(cost);
             return false;
         }
         let fate = Fate::GivenUp { consumer: consumer.key, kind, is_node_loss: work.is_node_loss };
@@ -165,13 +164,13 @@ impl Queue {
     }
 
     /// Deals with the messages of batches, as far as the budget goes.
-    pub(super) fn continue_batches(&mut self, budget: &mut u64, work: &mut Work<'_>) {
+    pub(super) fn continue_batches(&mut self, budget: &mut Budget, work: &mut Work<'_>) {
         let (weight, was_node_loss) = (self.weight(), work.is_node_loss);
-        while *budget > 0
+        while budget.has_some()
             && let Some((fate, message)) = self.next_batched()
         {
             crate::steps::step();
-            *budget = budget.saturating_sub(weight);
+            budget.spend(weight);
             if let Fate::GivenUp { consumer, kind, is_node_loss } = fate {
                 work.is_node_loss = is_node_loss;
                 self.dispose(&message, consumer, kind.into(), work);
@@ -203,7 +202,7 @@ impl Queue {
     }
 
     fn weight(&self) -> u64 {
-        if self.index.is_some() { INDEXED_WEIGHT } else { 1 }
+        if self.index.is_some() { INDEXED_WEIGHT.get() } else { 1 }
     }
 
     /// Does all that deliveries wait for, before a new message is dropped or rejected.
@@ -222,9 +221,9 @@ impl Queue {
     }
 
     fn catch_up_until(&mut self, work: &mut Work<'_>, is_enough: impl Fn(&Self) -> bool) {
-        let mut budget = 0;
-        while budget == 0 && self.is_catching_up() && !is_enough(self) {
-            budget = AT_ONCE_MESSAGES * self.weight();
+        let mut budget = Budget::of(0);
+        while !budget.has_some() && self.is_catching_up() && !is_enough(self) {
+            budget = Budget::of(AT_ONCE_MESSAGES.get() * self.weight());
             self.continue_batches(&mut budget, work);
             self.expire(&mut budget, work);
             self.drop_departed_keys(work);

@@ -3,7 +3,7 @@
 use types::SeqRange;
 
 use super::{Queue, Work};
-use crate::{DeathReason, QueueConfig, lanes::Portion, letters::Letters};
+use crate::{DeathReason, QueueConfig, frozen::Budget, lanes::Portion, letters::Letters};
 
 /// Makes dead letters of messages that have left the queue, or releases them if the queue has no dead letter exchange.
 pub(super) fn bury(
@@ -33,18 +33,18 @@ pub(super) fn bury(
 
 impl Queue {
     /// Lets ready messages die whose time to live is over, at most `budget` of them.
-    pub(super) fn expire(&mut self, budget: &mut u64, work: &mut Work<'_>) {
+    pub(super) fn expire(&mut self, budget: &mut Budget, work: &mut Work<'_>) {
         let Queue { lanes, counters, letters, config, declined, index, .. } = self;
         let declined = declined.iter_mut().flat_map(|declined| declined.waiting.values_mut());
         for lanes in declined.chain(index.as_mut().map(|index| &mut index.ready)).chain([lanes]) {
-            while *budget > 0 {
-                let expired = lanes.take_expired(work.now, *budget, |portion| {
+            while budget.has_some() {
+                let expired = lanes.take_expired(work.now, budget.left(), |portion| {
                     counters.expired += portion.count();
                     bury(letters, config, &portion, DeathReason::Expired, work);
                     portion.count()
                 });
                 let Some(count) = expired else { break };
-                *budget -= count;
+                budget.spend(count);
             }
         }
     }

@@ -6,12 +6,13 @@ use capabilities::Capability;
 use types::ConsumerKey;
 
 use super::{Queue, Work};
-use crate::{Delivery, held::Taken, lanes::Lanes, number};
-
-/// The most refusals that a queue without an index remembers. Beyond that a consumer may get a message again that another has had since.
-const REFUSALS_MAX: usize = 16 * 1024;
-/// Each command looks at all sets of consumers. Beyond this number, a message waits for a new consumer.
-const SETS_MAX: usize = 64;
+use crate::{
+    Delivery,
+    frozen::{DECLINING_SETS_MAX, REFUSALS_MAX},
+    held::Taken,
+    lanes::Lanes,
+    number,
+};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Declined {
@@ -71,7 +72,7 @@ impl Queue {
             return;
         }
         declined.waiting.retain(|_, lanes| lanes.messages() > 0);
-        if declined.waiting.len() >= SETS_MAX && !declined.waiting.contains_key(&excluded) {
+        if declined.waiting.len() >= DECLINING_SETS_MAX && !declined.waiting.contains_key(&excluded) {
             excluded = self.consumers.iter().filter(|other| other.attached).map(|other| other.key).collect();
         }
         declined.waiting.entry(excluded).or_default().insert(message);

@@ -6,14 +6,10 @@ use types::{MessageRef, Timestamp};
 use super::{Queue, Work};
 use crate::{
     Deduplication, DeduplicationKey, Reference,
+    frozen::{Budget, DROPPED_MAX, KEY_EXPIRY_STEP_MS},
     machine::NEVER,
     rows::{Key, Rows},
 };
-
-/// Old keys are dropped at multiples of this, so that they cost the log few ticks. Unit: milliseconds.
-const EXPIRY_STEP_MS: u64 = 1000;
-/// The most old keys that are dropped before one command. Ticks drop the rest.
-const DROPPED_MAX: u64 = 16;
 
 /// The keys of one queue. Each has an owner, which decides when it is dropped: in a window its time and its number
 /// within that millisecond, and otherwise the index and slot of its message.
@@ -162,16 +158,16 @@ impl Queue {
             return Timestamp(added_at);
         }
         let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| Timestamp(added_at).plus_ms(ttl_ms));
-        expires_at.0.checked_next_multiple_of(EXPIRY_STEP_MS).map_or(NEVER, Timestamp)
+        expires_at.0.checked_next_multiple_of(KEY_EXPIRY_STEP_MS).map_or(NEVER, Timestamp)
     }
 
-    pub(super) fn drop_old_keys(&mut self, budget: &mut u64, now: Timestamp) {
-        for _ in 0..DROPPED_MAX.min(*budget) {
+    pub(super) fn drop_old_keys(&mut self, budget: &mut Budget, now: Timestamp) {
+        for _ in 0..DROPPED_MAX.get().min(budget.left()) {
             if self.keys_due() > now {
                 return;
             }
             self.keys.iter_mut().for_each(|keys| keys.remove_oldest());
-            *budget -= 1;
+            budget.spend(1);
         }
     }
 }

@@ -7,6 +7,7 @@ use super::{Queue, Work, death::bury};
 use crate::{
     DeathReason, DelayedRetry, PEEKED_MAX, Place, RetryKind,
     backlog::{Piece, Sizes},
+    frozen::Budget,
     held::Taken,
     lanes::Portion,
     machine::NEVER,
@@ -174,11 +175,11 @@ impl Queue {
 
     /// Makes delayed messages ready that are due, at most `budget` of them: at the tail, or at the position that they
     /// had.
-    pub(super) fn unpark(&mut self, budget: &mut u64, work: &mut Work<'_>) {
-        while *budget > 0
+    pub(super) fn unpark(&mut self, budget: &mut Budget, work: &mut Work<'_>) {
+        while budget.has_some()
             && let Some((due, message)) = self.delayed.as_mut().and_then(|delayed| delayed.pop_due(work.now))
         {
-            *budget -= 1;
+            budget.spend(1);
             if message.position == TAIL {
                 self.arrive(&message, due, work);
             } else if message.expires_at <= work.now {

@@ -4,16 +4,11 @@ use capabilities::Capability;
 use types::Timestamp;
 
 use super::{Queue, Work};
-use crate::{EndReason, injected_bugs, lanes::Lanes, machine::NEVER};
-
-/// Returns a budget that never runs out, for work that must be complete before the command continues.
-pub(crate) fn unlimited_budget() -> u64 {
-    u64::MAX
-}
+use crate::{EndReason, frozen::Budget, injected_bugs, lanes::Lanes, machine::NEVER};
 
 impl Queue {
     /// Does what is due, as far as the budget goes, and notes when something is due next.
-    pub(crate) fn due(&mut self, work: &mut Work<'_>, budget: &mut u64) {
+    pub(crate) fn due(&mut self, work: &mut Work<'_>, budget: &mut Budget) {
         self.tidy_index(work.now);
         self.resume_deliveries(work);
         self.time_out(work);
@@ -26,9 +21,10 @@ impl Queue {
         }
         self.unpark(&mut left, work);
         self.expire(&mut left, work);
-        *budget -= allowed - left;
-        work.budget -= allowed - left;
-        if left == 0 && work.format.has(Capability::BoundedCommands) {
+        let used = allowed.left() - left.left();
+        budget.spend(used);
+        work.budget.spend(used);
+        if !left.has_some() && work.format.has(Capability::BoundedCommands) {
             self.behind.get_or_insert_default();
         }
         self.note_progress(work);

@@ -3,16 +3,19 @@
 use capabilities::Capability;
 use types::MessageRef;
 
-use super::{Queue, Work, unlimited_budget};
-use crate::{EnqueueOptions, Offline, Overflow, QueueConfig, SlotRange, backlog::Piece, lanes::Lanes, machine::NEVER};
+use super::{Queue, Work};
+use crate::{
+    EnqueueOptions, Offline, Overflow, QueueConfig, SlotRange,
+    backlog::Piece,
+    frozen::{Budget, UNLABELLED_TTL_MS},
+    lanes::Lanes,
+    machine::NEVER,
+};
 
 /// The highest priority in a queue without `max_priority`, as in RabbitMQ's quorum queues.
 const PRIORITY_MAX: u8 = 31;
 /// The priority of messages without one, in a queue without `max_priority`.
 pub(crate) const PRIORITY_DEFAULT: u8 = 4;
-
-/// Replaces a time to live of zero in a queue with an index, where no consumer can take a message at once. Unit: milliseconds.
-const UNLABELLED_TTL_MS: u64 = 1000;
 
 impl QueueConfig {
     /// The priority that a message has in this queue.
@@ -173,6 +176,6 @@ impl Queue {
         self.serve(work);
         self.append(piece);
         self.serve(work);
-        self.expire(&mut unlimited_budget(), work);
+        self.expire(&mut Budget::unlimited(), work);
     }
 }

@@ -6,14 +6,12 @@ use capabilities::Capability;
 use types::{ConsumerKey, Timestamp};
 
 use super::{Queue, Work};
-use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector, index::DeliveryIndex, number};
-
-/// The most labels that are dropped one by one. If more messages die at once, the others are labelled anew, which goes in steps.
-const FORGOTTEN_MAX: u64 = 16_384;
-/// The cost of one delivery from the index. An entry's work budget allows about 500 deliveries.
-const DELIVERY_WORK: u64 = 96;
-/// Each match key gets this many more when the entry has no budget left, so that no consumer waits for another's backlog.
-const DELIVERIES_MIN: u64 = 16;
+use crate::{
+    ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector,
+    frozen::{DELIVERIES_MIN, DELIVERY_WORK, FORGOTTEN_MAX},
+    index::DeliveryIndex,
+    number,
+};
 
 impl Queue {
     /// Returns whether the leader has to label messages.
@@ -117,9 +115,9 @@ impl Queue {
             && let Some(buried) = &mut work.buried
         {
             // That copies the labels of the messages that are not ready. From data format 5 on, few messages die at once.
-            let is_cheap =
-                number::count(index.not_ready.len()) <= FORGOTTEN_MAX || !work.format.has(Capability::BoundedCommands);
-            if !buried.is_empty() && index.stale_labels() > FORGOTTEN_MAX && is_cheap {
+            let is_cheap = number::count(index.not_ready.len()) <= FORGOTTEN_MAX.get()
+                || !work.format.has(Capability::BoundedCommands);
+            if !buried.is_empty() && index.stale_labels() > FORGOTTEN_MAX.get() && is_cheap {
                 self.lanes.absorb(index.unlabel_ready(&self.consumers, work.garbage));
             }
             buried.drain(..).for_each(|position| index.forget(position));
@@ -156,11 +154,11 @@ impl Queue {
         while let Some((key, position)) =
             index.next_match(self.declined.as_ref().map_or(&none, |all| &all.refusals), work.format)
         {
-            if is_bounded && work.budget >= DELIVERY_WORK {
-                work.budget -= DELIVERY_WORK;
+            if is_bounded && work.budget.left() >= DELIVERY_WORK.get() {
+                work.budget.spend(DELIVERY_WORK.get());
             } else if is_bounded {
                 let count = beyond_budget.entry(index.first_pending()).or_default();
-                if *count == DELIVERIES_MIN {
+                if *count == DELIVERIES_MIN.get() {
                     index.skip_first_pending();
                     is_cut_short = true;
                     continue;
@@ -190,7 +188,7 @@ impl Queue {
 
     /// Returns whether deliveries from the index may be left because the entry has no budget for them.
     pub(super) fn has_deliveries_left(&self, work: &Work<'_>) -> bool {
-        work.budget < DELIVERY_WORK && self.index.as_ref().is_some_and(|index| index.has_pending())
+        work.budget.left() < DELIVERY_WORK.get() && self.index.as_ref().is_some_and(|index| index.has_pending())
     }
 
     /// Leaves the deliveries that are still pending at the end of an entry to the next. A snapshot has no pending keys.
@@ -208,7 +206,7 @@ impl Queue {
         if may_have_some && let Some(index) = &mut self.index {
             index.mark_all_pending();
             // That bounds the queues that one tick resumes.
-            work.budget = work.budget.saturating_sub(DELIVERIES_MIN * DELIVERY_WORK);
+            work.budget.spend(DELIVERIES_MIN.get() * DELIVERY_WORK.get());
         }
     }
 }

@@ -4,7 +4,7 @@ use stream::{Index, Retention, Run, StreamState};
 use types::Timestamp;
 
 use super::{Queue, Work};
-use crate::{backlog::Piece, machine::NEVER};
+use crate::{backlog::Piece, frozen::Budget, machine::NEVER};
 
 impl Queue {
     /// Gives messages the next offsets. Their own times to live, priorities and delays do not count.
@@ -15,17 +15,17 @@ impl Queue {
         stream.push(Run { offset, index, first_slot, count, bytes: piece.bytes(), time: work.now, begins_segment });
         self.next_position += u64::from(count);
         self.counters.enqueued += u64::from(count);
-        self.retain(&mut 0, work);
+        self.retain(&mut Budget::of(0), work);
     }
 
     /// Drops what is beyond the stream's size, and as far as the budget goes what is too old.
-    pub(super) fn retain(&mut self, budget: &mut u64, work: &mut Work<'_>) {
+    pub(super) fn retain(&mut self, budget: &mut Budget, work: &mut Work<'_>) {
         let (Some(stream), Some(retention)) = (&mut self.stream, self.config.retention()) else { return };
         stream.trim(&retention, |run| {
             self.counters.dropped += u64::from(run.count);
             work.releaser.release(run.index, run.count);
         });
-        stream.expire(&retention, work.now, budget, |run| {
+        stream.expire(&retention, work.now, budget.for_streams(), |run| {
             self.counters.expired += u64::from(run.count);
             work.releaser.release(run.index, run.count);
         });

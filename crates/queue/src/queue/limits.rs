@@ -27,16 +27,16 @@ impl Queue {
         if self.is_catching_up() {
             return;
         }
-        while work.budget > 0 && self.is_over() {
+        while work.budget.has_some() && self.is_over() {
             let (length, _) = self.length();
             let Queue { lanes, declined, index, letters, counters, config, .. } = self;
             let labelled = index.as_mut().map(|index| &mut index.ready);
             let lanes = labelled.filter(|labelled| labelled.is_dropped_before(lanes)).unwrap_or(lanes);
             let lanes = declined.as_mut().and_then(|declined| declined.first_lanes()).unwrap_or(lanes);
             let excess = config.max_length.map_or(0, |max| lanes.messages().min(length).saturating_sub(max));
-            lanes.take(Side::Lowest, excess.clamp(1, work.budget), |portion| {
+            lanes.take(Side::Lowest, excess.clamp(1, work.budget.left()), |portion| {
                 step();
-                work.budget -= portion.count();
+                work.budget.spend(portion.count());
                 counters.dropped += portion.count();
                 bury(letters, config, &portion, DeathReason::MaxLength, work);
             });

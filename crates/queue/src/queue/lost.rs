@@ -2,8 +2,8 @@
 
 use capabilities::Capability;
 
-use super::{Queue, Work, unlimited_budget};
-use crate::{Reference, held::Taken, lanes::Portion, machine::NEVER};
+use super::{Queue, Work};
+use crate::{Reference, frozen::Budget, held::Taken, lanes::Portion, machine::NEVER};
 
 impl Queue {
     /// Returns the log index of each withheld message and dead letter.
@@ -51,7 +51,7 @@ impl Queue {
             let is_released = due == NEVER && !is_new && is_found(message.index);
             delayed.park(if is_released { work.now } else { due }, message, is_new);
         }
-        self.unpark(&mut unlimited_budget(), work);
+        self.unpark(&mut Budget::unlimited(), work);
         self.lower_due(self.next_due());
     }
 

@@ -3,13 +3,14 @@
 use capabilities::{Capability, DataFormat};
 use types::SeqRange;
 
-use super::{Queue, Work, catch_up::INDEXED_STEP_MESSAGES};
+use super::{Queue, Work};
 use crate::{
+    frozen::{INDEXED_STEP_MESSAGES, STEP_MESSAGES},
     lanes::Lanes,
     live::Releaser,
     number,
     pile::Pile,
-    remains::{Remains, STEP_MESSAGES},
+    remains::Remains,
 };
 
 impl Queue {
@@ -21,7 +22,7 @@ impl Queue {
         if is_bounded && self.keeps_many_apart() {
             purged += self.purge_one_by_one();
         } else {
-            purged += self.purge_wholesale(is_bounded && self.waiting() > STEP_MESSAGES, work);
+            purged += self.purge_wholesale(is_bounded && self.waiting() > STEP_MESSAGES.get(), work);
         }
         // The dead letters of keyed state are wills.
         if self.keyed.is_none()
@@ -36,7 +37,7 @@ impl Queue {
     /// Releases the references of all messages to their log entries, when the queue is removed.
     pub(crate) fn release_all(&mut self, format: DataFormat, releaser: &mut Releaser<'_>, remains: &mut Remains) {
         self.letters.iter_mut().for_each(|letters| letters.clear(format, releaser, remains));
-        if format.has(Capability::BoundedCommands) && self.waiting() + self.unacked > STEP_MESSAGES {
+        if format.has(Capability::BoundedCommands) && self.waiting() + self.unacked > STEP_MESSAGES.get() {
             let mut messages = self.take_waiting();
             for slot in self.consumers.slots() {
                 messages.append(self.consumers.get_mut(slot).held.take(SeqRange { first: 0, last: u64::MAX }));
@@ -67,7 +68,8 @@ impl Queue {
     fn keeps_many_apart(&self) -> bool {
         let delayed = self.waiting() - self.ready();
         let labelled = self.index.as_ref().map_or(0, |index| number::count(index.not_ready.len()) + delayed);
-        labelled > INDEXED_STEP_MESSAGES || (self.has_keys_of_messages() && self.unacked > INDEXED_STEP_MESSAGES)
+        labelled > INDEXED_STEP_MESSAGES.get()
+            || (self.has_keys_of_messages() && self.unacked > INDEXED_STEP_MESSAGES.get())
     }
 
     fn purge_one_by_one(&mut self) -> u64 {

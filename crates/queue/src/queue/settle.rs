@@ -4,10 +4,7 @@ use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Work, death::bury, delayed::retry_at};
-use crate::{DeathReason, Reference, SettlementKind, held::Taken, lanes::Portion, machine::NEVER};
-
-/// The number of times that a message returns to its position in a queue that lets others pass it.
-const RETURNS_MAX: u8 = 3;
+use crate::{DeathReason, Reference, SettlementKind, frozen::RETURNS_MAX, held::Taken, lanes::Portion, machine::NEVER};
 
 /// Tells a queue what to do with messages that a consumer has given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

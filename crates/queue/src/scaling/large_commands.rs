@@ -5,10 +5,11 @@ use capabilities::Capability;
 
 use super::*;
 use crate::{
-    Changes, Deduplication, DeduplicationKey, Grouping, Overflow, Selector, TransactionStep, remains::STEP_MESSAGES,
+    Changes, Deduplication, DeduplicationKey, Grouping, Overflow, Selector, TransactionStep, frozen::STEP_MESSAGES,
 };
 
-const LONG: u64 = STEP_MESSAGES + 20_000;
+/// A little more than one step of a purge.
+const LONG: u64 = 120_000;
 
 fn in_steps(config: QueueConfig) -> Group {
     let mut group = Group::new(config);
@@ -53,7 +54,7 @@ fn a_purge_and_a_deletion_are_seen_at_once_and_release_in_steps() {
         let out = group.run(0, command);
         assert!(matches!(reply(&out), Reply::Purged { messages } | Reply::Deleted { messages } if *messages == count));
         assert_eq!(group.machine.stats(QUEUE).map_or(0, |stats| stats.ready), 0);
-        assert_eq!(group.machine.live_messages(), count - STEP_MESSAGES);
+        assert_eq!(group.machine.live_messages(), count - STEP_MESSAGES.get());
         group.machine.check().unwrap();
         finish(&mut group);
         assert_eq!(group.machine.live_entries(), 0);
@@ -64,7 +65,7 @@ fn a_purge_and_a_deletion_are_seen_at_once_and_release_in_steps() {
 fn a_purge_of_delayed_messages_releases_in_steps() {
     let mut group = filled(LONG, own_delay(0));
     group.run(0, Command::Purge { queue: QUEUE });
-    assert_eq!((group.stats().delayed, group.machine.live_messages()), (0, LONG - STEP_MESSAGES));
+    assert_eq!((group.stats().delayed, group.machine.live_messages()), (0, LONG - STEP_MESSAGES.get()));
     finish(&mut group);
     assert_eq!(group.machine.live_entries(), 0);
 }
@@ -398,7 +399,7 @@ fn dead_letters_and_held_messages_are_released_in_steps() {
     for (mut group, command) in [(held, delete), (dead, Command::Purge { queue: QUEUE })] {
         group.run(0, command);
         assert_eq!(group.machine.stats(QUEUE).map_or(0, |stats| stats.dead_letters.waiting), 0);
-        assert!(group.machine.live_messages() >= LONG - STEP_MESSAGES);
+        assert!(group.machine.live_messages() >= LONG - STEP_MESSAGES.get());
         finish(&mut group);
         assert_eq!(group.machine.live_entries(), 0);
     }
@@ -472,7 +473,7 @@ fn a_snapshot_is_whole_while_a_session_is_to_end_in_a_queue_that_has_ended() {
 #[test]
 fn the_labels_of_a_long_queue_are_left_to_the_host() {
     let delete = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false };
-    let filled = grouped(STEP_MESSAGES, 5);
+    let filled = grouped(STEP_MESSAGES.get(), 5);
     for command in [Command::Purge { queue: QUEUE }, delete] {
         let mut group = Group { machine: filled.machine.clone(), now: filled.now };
         group.run(0, command);

@@ -21,8 +21,8 @@ use crate::{
     CancelReason, ConsumerOptions, Machine, QueueConfig,
     backlog::{Piece, SIZE_MAX, Sizes},
     consumers::Consumer,
+    frozen::LETTER_RETRY_MS,
     held::{HeldMessages, INTERRUPTED, RETURNED, Taken},
-    letters::RETRY_AFTER_MS,
     machine::NEVER,
     number,
     producers::{Accepted, NodeProducer},
@@ -413,7 +413,7 @@ impl Reader {
 
     fn retry(&mut self, values: &mut Values<'_>) -> Parsed<()> {
         let (due, letter) = letters::letter_from_values(values)?;
-        if Timestamp(due) > self.machine.time.plus_ms(RETRY_AFTER_MS) {
+        if Timestamp(due) > self.machine.time.plus_ms(LETTER_RETRY_MS) {
             return Err("a dead letter comes again too late");
         }
         self.last_letters()?.retries.push_back((Timestamp(due), letter));

@@ -8,11 +8,7 @@ use std::{
 use types::{GroupId, NodeId};
 
 use super::{Decision, TransactionHeader, TransactionId};
-use crate::{Machine, Refusal, Reply};
-
-/// The number of commits by which a group's best replica may lag at a forced recovery, without splitting a transaction that
-/// it has prepared.
-const RECENT_MAX: usize = 4096;
+use crate::{Machine, Refusal, Reply, frozen::RECENT_COMMITS_MAX};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Decisions {
@@ -51,7 +47,7 @@ impl Decisions {
                 continue;
             }
             let recent = Arc::make_mut(recent);
-            if recent.len() >= RECENT_MAX {
+            if recent.len() >= RECENT_COMMITS_MAX {
                 recent.pop_front();
             }
             recent.push_back(header.id);
