@@ -9,6 +9,7 @@ mod declarer;
 pub(crate) mod disaster;
 mod fanout;
 pub(crate) mod follower;
+mod hoarder;
 mod links;
 mod message_groups;
 mod mover;
@@ -76,7 +77,7 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
         return message_groups::start(agent);
     }
     if plan.has_mqtt {
-        tokio::task::spawn_local(mqtt::listener::run(Arc::clone(world), at, Arc::clone(broker), plan.format()));
+        tokio::task::spawn_local(mqtt::listener::run(Arc::clone(world), at, Arc::clone(broker)));
         return;
     }
     if plan.has_backups {
@@ -95,6 +96,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
         tokio::task::spawn_local(consumer::run(agent()));
     }
     tokio::task::spawn_local(declarer::run(agent()));
+    if plan.has_hoarder() && at == 0 {
+        tokio::task::spawn_local(hoarder::run(agent()));
+    }
     if let Some(fanout) = plan.fanout {
         tokio::task::spawn_local(fanout::run(agent(), fanout));
         if fanout.is_undisturbed {
@@ -143,6 +147,12 @@ impl Agent {
 
     fn is_served(&self) -> bool {
         self.world.running(self.at).is_some_and(|running| running.replication.own_state().serves_clients())
+    }
+
+    fn has_metadata(&self, is_so: impl FnOnce(&metadata::Machine) -> bool) -> bool {
+        let Some(running) = self.world.running(self.at) else { return false };
+        let metadata = running.replication.read();
+        is_so(&metadata)
     }
 
     fn lost(&self, gone: &Gone) {

@@ -13,6 +13,7 @@ use clap::Args;
 use crate::{
     damage::Counts,
     injected_bug::{self, InjectedBug},
+    offline,
 };
 
 /// How often progress is printed.
@@ -87,7 +88,7 @@ fn work(args: &BatchArgs, next: &AtomicU64, begin: Instant, sender: &std::sync::
 
 fn gather(next: &AtomicU64, begin: Instant, all: impl Iterator<Item = Result<Ended>>) -> Result<Vec<Ended>> {
     let (mut count, mut failed, mut printed) = (0_u64, Vec::new(), Instant::now());
-    let (mut damage, mut damaged_seeds) = (Counts::default(), 0_u64);
+    let (mut damage, mut damaged_seeds, mut seeds_with_steps) = (Counts::default(), 0_u64, 0_u64);
     for ended in all {
         let ended = ended?;
         count += 1;
@@ -96,6 +97,7 @@ fn gather(next: &AtomicU64, begin: Instant, all: impl Iterator<Item = Result<End
             damage.repaired += counts.repaired;
             damaged_seeds += 1;
         }
+        seeds_with_steps += u64::from(ended.text.lines().any(offline::Counts::has_met_steps));
         if !ended.is_ok {
             println!("not ok - seed {}", ended.seed);
             let is_caught = ended.text.contains(injected_bug::CAUGHT);
@@ -111,6 +113,7 @@ fn gather(next: &AtomicU64, begin: Instant, all: impl Iterator<Item = Result<End
     }
     let seconds = begin.elapsed().as_secs_f64();
     println!("{damage}, in {damaged_seeds} seeds; the others were consumed or removed first");
+    println!("a restore and a salvage met a half-done command in {seeds_with_steps} seeds");
     println!("in all: {} passed, {} failed, in {seconds:.0} s", count - failed.len() as u64, failed.len());
     failed.sort_by_key(|ended| ended.seed);
     Ok(failed)

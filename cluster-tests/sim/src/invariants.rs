@@ -54,6 +54,8 @@ pub(crate) enum Invariant {
     Recovers,
     /// A restored backup has every job.
     BackupIsWhole,
+    /// A restore and a salvage have the messages that clients are told of, also while a command is half done.
+    OfflineToolsAgree,
     /// A transaction of the bank is whole or absent.
     AtomicCommits,
     /// A stream has each message once.

@@ -28,6 +28,7 @@ mod mqtt;
 mod net;
 mod network;
 mod node;
+mod offline;
 mod oracle;
 mod plan;
 mod run;
@@ -121,6 +122,7 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         rounds,
         moves,
         damage,
+        offline,
         forwarded,
         disaster,
         bank,
@@ -133,6 +135,7 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     if damage.damaged > 0 {
         println!("seed {seed}: {damage}");
     }
+    println!("seed {seed}: {offline}");
     if !forwarded.is_empty() {
         println!("seed {seed}: links forwarded {forwarded:?}");
     }

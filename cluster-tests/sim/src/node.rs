@@ -63,8 +63,8 @@ pub(crate) async fn run(setup: Setup) -> turmoil::Result {
     telemetry::spawn(TaskKind::Background, "bootstrap", bootstrap(running.replication.clone()));
     running.replication.limit_entry_caches(plan.repair.cache_bytes);
     // Streams that begin in an older format adopt it later.
-    if plan.repair.has_format_4 && plan.streams.is_none_or(|streams| streams.switch_at.is_none()) {
-        telemetry::spawn(TaskKind::Background, "format", adopt_format(running.replication.clone(), plan.format()));
+    if plan.streams.is_none_or(|streams| streams.switch_at.is_none()) {
+        telemetry::spawn(TaskKind::Background, "format", adopt_format(running.replication.clone()));
     }
     telemetry::spawn(TaskKind::Background, "scrub", scrub(Arc::clone(&world), at, running.replication.clone()));
     let watch = watch_disk(Arc::clone(&disk), running.replication.clone());
@@ -180,9 +180,9 @@ pub(crate) fn bootstrap_command() -> Command {
     Command::Bootstrap(Bootstrap { vhost, user, password, defaults: VhostDefaults::default() })
 }
 
-/// Switches the cluster to a data format, as the server does.
-pub(crate) async fn adopt_format(replication: Replication, format: DataFormat) {
-    while !replication.adopt(format).await {
+/// Switches the cluster to the newest data format, as the server does.
+pub(crate) async fn adopt_format(replication: Replication) {
+    while !replication.adopt(DataFormat::LATEST).await {
         tokio::time::sleep(RETRY).await;
     }
 }

@@ -13,7 +13,6 @@ pub(crate) mod swarm;
 
 use std::time::Duration;
 
-use capabilities::DataFormat;
 use rand::{RngExt, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -202,9 +201,9 @@ impl Plan {
         (BACKUP_SEEDS.start..BANK_SEEDS.end).contains(&self.seed) && self.seed % 1_000_000 >= 500_000
     }
 
-    /// Returns the data format that the cluster adopts, if it adopts format 4 at all. Some clusters hold their upgrade.
-    pub(crate) fn format(&self) -> DataFormat {
-        if self.seed % 7 == 3 { DataFormat::V4 } else { DataFormat::LATEST }
+    /// Returns whether one of the usual clients requeues hundreds of messages at once.
+    pub(crate) fn has_hoarder(&self) -> bool {
+        self.seed % 4 == 1
     }
 
     fn draw_without_backups(seed: u64) -> Plan {

@@ -28,6 +28,7 @@ use crate::{
     mqtt::Fleet,
     network::Links,
     node::{self, NO_MEMBER, REVERTED, Setup},
+    offline::{self, Auditor},
     plan::{Fault, Plan},
     witness,
     world::{World, name},
@@ -63,6 +64,7 @@ pub(crate) struct Outcome {
     /// The number of attempts to move a queue, and of the moves that were seen.
     pub(crate) moves: (u64, u64),
     pub(crate) damage: damage::Counts,
+    pub(crate) offline: offline::Counts,
     /// The fate of the messages, if there was a disaster.
     pub(crate) disaster: Option<String>,
     /// The work of the bank, if there was one.
@@ -82,6 +84,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
         PANICKED.store(true, Ordering::SeqCst);
         eprintln!("{panic}");
     }));
+    replication::injected_bugs::TINY_BUDGETS.store(true, Ordering::Relaxed);
     if let Some(bug) = bug {
         bug.switch_on();
     }
@@ -109,6 +112,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
         mqtt: run.fleet.as_ref().map(Fleet::summary),
         swarm: plan.swarm.as_ref().map(|_| world.swarm.lock().summary()),
         damage,
+        offline: run.auditor.counts,
         forwarded: world.links.lock().counts(),
         backups,
         rounds,
@@ -134,6 +138,7 @@ struct Run {
     reverted: Option<usize>,
     expectations: Expectations,
     moves: moves::Seen,
+    auditor: Auditor,
     fleet: Option<Fleet>,
     /// Which nodes have left the cluster.
     left: Vec<bool>,
@@ -183,6 +188,7 @@ impl Run {
             reverted: None,
             expectations: Expectations::default(),
             moves: moves::Seen::default(),
+            auditor: Auditor::new(plan.seed),
             fleet: plan.has_mqtt.then(|| Fleet::new(plan)),
             left: vec![false; plan.nodes],
             shaken_until: vec![Duration::ZERO; plan.nodes],
@@ -291,6 +297,7 @@ impl Run {
             self.expectations.look(&self.world, &self.plan);
             self.moves.look(&self.world, &self.plan);
         }
+        self.auditor.look(&self.world, self.plan.nodes);
         if let Some(fleet) = &mut self.fleet {
             fleet.poll(&self.world, &self.plan);
         }

@@ -4,7 +4,6 @@
 mod consumer;
 mod publisher;
 
-use capabilities::DataFormat;
 use rand::seq::IndexedRandom;
 use tokio::{task::spawn_local, time::sleep};
 
@@ -13,19 +12,8 @@ use crate::{amqp10::Connection, world::Phase};
 
 /// Starts the clients. `agent` makes the state of one.
 pub(super) fn start(agent: impl Fn() -> Agent) {
-    spawn_local(switch_format(agent()));
     spawn_local(publisher::run(agent()));
     spawn_local(consumer::run(agent()));
-}
-
-/// Switches to the data format that AMQP 1.0 needs, as the server does, unless the plan has a time for that.
-async fn switch_format(agent: Agent) {
-    let Some(running) = agent.world.running(agent.at) else { return };
-    if agent.plan.streams.is_none_or(|streams| streams.switch_at.is_none()) {
-        while !running.replication.adopt(DataFormat::V3).await {
-            sleep(AGAIN).await;
-        }
-    }
 }
 
 impl Agent {

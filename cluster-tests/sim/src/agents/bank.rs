@@ -7,7 +7,6 @@ mod publisher;
 
 use std::{sync::Arc, time::Duration};
 
-use capabilities::DataFormat;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use replication::Metadata;
 use test_streams::bank::{Argument, QUEUES, Queue, Worker};
@@ -43,9 +42,7 @@ pub(super) fn start(agent: impl Fn() -> Agent) {
 
 async fn declare_missing(agent: &mut Agent) -> Result<(), Gone> {
     let Some(running) = agent.world.running(agent.at) else { return Ok(()) };
-    while !running.replication.adopt(DataFormat::V4).await {
-        sleep(AGAIN).await;
-    }
+    crate::node::adopt_format(running.replication.clone()).await;
     let mut client = agent.connect().await;
     for queue in QUEUES {
         let is_missing = running.replication.read().queue(b"/", queue.name.as_bytes()).is_none();

@@ -18,7 +18,7 @@ use crate::{expectations::Expectation, plan::Fault, world::Phase};
 pub(super) async fn run(mut agent: Agent) {
     let Some(running) = agent.world.running(agent.at) else { return };
     while agent.world.phase() == Phase::Work {
-        if running.replication.adopt(DataFormat::V3).await
+        if running.replication.adopt(DataFormat::LATEST).await
             && let Some((queue, target)) = draw(&mut agent, &running.replication)
         {
             let told = running.replication.move_queue(queue, target).await;

@@ -5,7 +5,7 @@ mod amqp;
 
 use std::{sync::Arc, time::Duration};
 
-use capabilities::{Capability, DataFormat};
+use capabilities::Capability;
 use metadata::{Command, PutGlobalParameter, senders::KEY_PREFIX};
 use rand::{RngExt, seq::IndexedRandom};
 use replication::Metadata;
@@ -62,13 +62,8 @@ async fn set_up(mut agent: Agent, plan: StreamsPlan) {
     }
     let Some(switch_at) = plan.switch_at else { return };
     sleep(switch_at.saturating_sub(world.trace.elapsed())).await;
-    while !replication.adopt(DataFormat::V3).await {
-        sleep(AGAIN).await;
-    }
-    agent.event(format_args!("has data format 3"));
-    if agent.plan.repair.has_format_4 {
-        node::adopt_format(replication, agent.plan.format()).await;
-    }
+    node::adopt_format(replication).await;
+    agent.event(format_args!("has the newest data format"));
 }
 
 /// Publishes under one free name after the other, so that a name moves between nodes with its unconfirmed messages.
@@ -132,12 +127,6 @@ async fn audit(mut agent: Agent) {
 }
 
 impl Agent {
-    fn has_metadata(&self, is_so: impl FnOnce(&metadata::Machine) -> bool) -> bool {
-        let Some(running) = self.world.running(self.at) else { return false };
-        let metadata = running.replication.read();
-        is_so(&metadata)
-    }
-
     fn knows(&self, stream: &Stream) -> bool {
         self.has_metadata(|metadata| metadata.queue(b"/", stream.name.as_bytes()).is_some())
     }

@@ -49,9 +49,9 @@ impl Drop for Accepted {
 }
 
 /// Accepts devices until the node's process ends.
-pub(crate) async fn run(world: Arc<World>, at: usize, broker: Arc<Broker>, format: capabilities::DataFormat) {
+pub(crate) async fn run(world: Arc<World>, at: usize, broker: Arc<Broker>) {
     let Some(running) = world.running(at) else { return };
-    crate::node::adopt_format(running.replication, format).await;
+    crate::node::adopt_format(running.replication).await;
     let config = Arc::new(Config::default());
     let (port, mut backlog) = mpsc::channel(BACKLOG);
     world.mqtt_ports.0.lock().insert(at, port);

@@ -20,7 +20,6 @@ impl Plan {
     /// Prepares a short run in data format 4 for clients that bring their own queues and checks.
     pub(super) fn replace_usual_clients(&mut self) {
         self.has_moves = !self.seed.is_multiple_of(3);
-        self.repair.has_format_4 = true;
         self.shards = 3;
         self.fanout = None;
         self.streams = None;

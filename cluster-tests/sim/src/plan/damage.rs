@@ -19,8 +19,6 @@ pub(crate) struct RepairPlan {
     pub(crate) scrub_interval: Duration,
     /// The limit of a node's entry caches, which hide damage from readers. Unit: bytes.
     pub(crate) cache_bytes: usize,
-    /// Set if the cluster adopts data format 4, in which lost messages are withheld.
-    pub(crate) has_format_4: bool,
     /// Set if the only good copies are away for so long that their messages are reported as lost.
     pub(crate) has_outage: bool,
 }
@@ -31,7 +29,6 @@ impl RepairPlan {
         RepairPlan {
             scrub_interval: Duration::from_secs(*[0, 1, 3].choose(&mut random).unwrap_or(&0)),
             cache_bytes: *[0, 0, 16 << 10, 256 << 20].choose(&mut random).unwrap_or(&0),
-            has_format_4: random.random_bool(0.75),
             has_outage: seed % 32 == 21,
         }
     }

@@ -42,7 +42,7 @@ pub(super) fn check() -> Result<bool> {
 
 /// Declares the queues, and returns a transactional client that consumes one message.
 async fn open_worker(node: Running) -> Result<Client> {
-    node::adopt_format(node.replication.clone(), capabilities::DataFormat::LATEST).await;
+    node::adopt_format(node.replication.clone()).await;
     let mut client = Client::connect(&node.broker).await.map_err(failed)?;
     for name in QUEUES {
         let queue = QueuePlan { name: name.to_owned(), single_active_consumer: false };

@@ -32,6 +32,11 @@ impl Replication {
         meta.iter().map(|group| view(group)).chain(shards.iter().map(|group| view(group))).collect()
     }
 
+    /// Returns a copy of the state machine of each shard group that has a replica on this node.
+    pub fn inspect_queues(&self) -> Vec<(GroupId, queue::Machine)> {
+        self.groups().1.iter().map(|group| (group.id, group.machine.lock().queues().clone())).collect()
+    }
+
     /// Limits the entry caches of a node whose resources are not watched, so that its readers reach the store.
     pub fn limit_entry_caches(&self, bytes: usize) {
         self.0.host.caches.set_limit(bytes);

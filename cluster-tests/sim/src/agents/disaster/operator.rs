@@ -80,7 +80,7 @@ async fn drop_lost(agent: &Agent, replication: &Replication) {
 }
 
 async fn set_up(agent: &Agent, replication: &Replication) {
-    if !replication.adopt(DataFormat::V3).await {
+    if !replication.adopt(DataFormat::LATEST).await {
         return;
     }
     let queues = BACKLOGS.into_iter().chain(SHOVELLED).chain([SINK, EXPIRING]);

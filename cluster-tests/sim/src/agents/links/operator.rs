@@ -26,7 +26,7 @@ use crate::{
 
 pub(super) async fn run(mut agent: Agent, plan: LinksPlan) {
     let Some(running) = agent.world.running(agent.at) else { return };
-    while !agent.broker.read_metadata().is_bootstrapped() || !running.replication.adopt(DataFormat::V3).await {
+    while !agent.broker.read_metadata().is_bootstrapped() || !running.replication.adopt(DataFormat::LATEST).await {
         sleep(AGAIN).await;
     }
     if !agent.world.links.lock().is_set_up {
