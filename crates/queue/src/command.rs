@@ -130,7 +130,7 @@ pub enum Command {
         ranges: Vec<SeqRange>,
     },
     /// Fetches one message (`basic.get`). Reply: `Got`, `Empty`, or a refusal `NoSuchQueue`, `SingleActiveConsumer`.
-    /// `Unfinished` replaces `Empty` while messages wait to be put into their groups.
+    /// `Unfinished` replaces `Empty` while messages wait to be put into their groups, and `CatchingUp` during a large command.
     Get {
         /// The queue.
         queue: QueueId,

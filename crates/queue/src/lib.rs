@@ -69,7 +69,7 @@ pub use keyed::{
 };
 pub use lanes::PEEKED_MAX;
 pub use legacy_stream::{GroupMember, Mark, StreamFacts, StreamQuestion};
-pub use machine::{At, HeldPart, Machine};
+pub use machine::{At, HeldPart, Machine, OfflineMachine};
 pub use moves::{Export, Move};
 pub use outcome::{
     CancelReason, Cancelled, ChunkReply, ChunkResult, DeadLetter, DeadLetters, DeathReason, Delivered, Delivery,

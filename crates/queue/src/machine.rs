@@ -5,8 +5,9 @@
 
 pub(crate) mod closing;
 mod deadlines;
-mod from_backup;
+mod offline;
 mod reissue;
+mod resume;
 mod time;
 
 use std::{
@@ -34,6 +35,7 @@ use crate::{
     transactions::{Decisions, Parts},
 };
 use deadlines::Deadlines;
+pub use offline::OfflineMachine;
 pub use reissue::HeldPart;
 
 /// The deadline of a queue that has no timer.

@@ -129,6 +129,8 @@ pub enum Reply {
         ready: u64,
         /// Set if the queue may have more for the consumer when its leader has labelled them.
         is_labelling: bool,
+        /// Set if it may have more when it has finished a large command. Unlike labelling, that always ends.
+        is_catching_up: bool,
     },
     /// The answer to `Locate`: runs of consecutive positions, in the order of delivery. They end before the first message
     /// that the consumer does not hold.
@@ -152,6 +154,8 @@ pub enum Reply {
     /// The answer to [`TransactionStep::Finish`](crate::TransactionStep::Finish) when it has used up its budget, and to
     /// a `Get` or `Take` that has to be repeated.
     Unfinished,
+    /// The answer to a `Get` while the queue finishes a large command. It has to be repeated, however often that takes.
+    CatchingUp,
     /// The answer to [`KeyedCommand::List`](crate::KeyedCommand::List).
     Clients(Box<crate::ClientPage>),
     /// The command was refused and changed nothing.
@@ -159,6 +163,11 @@ pub enum Reply {
 }
 
 impl Reply {
+    /// Returns whether a client must not see this reply, but repeat its command: it would show a large command half done.
+    pub fn is_half_done(&self) -> bool {
+        matches!(self, Reply::CatchingUp | Reply::Peeked(Peeked { is_half_done: true, .. }))
+    }
+
     /// Combines the replies to two parts of one command.
     #[must_use]
     pub fn merge(self, other: Reply) -> Reply {
@@ -208,6 +217,8 @@ pub struct Peeked {
     pub places: Vec<crate::Place>,
     /// The place from which the next `Find` goes on; `None` after the last.
     pub next_place: Option<crate::Place>,
+    /// Set if a large command is half done, so that the page may lack messages or have expired ones.
+    pub is_half_done: bool,
 }
 
 /// Why a command was refused.

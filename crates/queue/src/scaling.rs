@@ -1,5 +1,6 @@
 //! The machine's work and memory for a job of size N and of size 10 N, counted in steps and in bytes.
 
+mod half_done;
 mod index;
 mod large_commands;
 

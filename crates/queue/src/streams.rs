@@ -154,9 +154,12 @@ pub(crate) fn apply_shared(
         Command::Get { .. } => Reply::Empty,
         Command::Purge { .. } => Reply::Purged { messages: 0 },
         Command::Inspect { .. } => Reply::Depth { messages: before.ready, consumers: before.consumers },
-        Command::StopDeliveries { .. } => {
-            Reply::Stopped { last_seq: machine.streams.get(id)?.next_offset(), ready: 0, is_labelling: false }
-        }
+        Command::StopDeliveries { .. } => Reply::Stopped {
+            last_seq: machine.streams.get(id)?.next_offset(),
+            ready: 0,
+            is_labelling: false,
+            is_catching_up: false,
+        },
         Command::Peek { from, bytes_max, .. } => Reply::Peeked(peek(machine.streams.get(id)?.index(), from, bytes_max)),
         // The settings of a stream that metadata has just deleted are those of a plain queue.
         _ => Reply::Done,

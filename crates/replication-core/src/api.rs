@@ -329,7 +329,8 @@ pub enum Answer {
     Got(queue::Got, Bytes),
     /// The messages that [`Command::Peek`] found.
     Peeked(PeekedRecords),
-    /// In place of [`Answer::Peeked`] while the body of one of the messages is being fetched from another replica.
+    /// In place of [`Answer::Peeked`] while the body of one of the messages is being fetched from another replica. Also in place of
+    /// any answer to a get, a peek or a search that would show a large command half done.
     Repairing {
         /// The pause after which to repeat the command.
         retry_after: Duration,

@@ -162,6 +162,7 @@ pub(super) fn restored_messages(agent: &Agent, mut archive: &[u8]) -> Result<Vec
     for group in (1..=contents.manifest().shards).map(GroupId) {
         let machine = queue::Machine::restore(store.read_checkpoint(group)?.context("no checkpoint")?.segments)?;
         ensure!(machine.prepared().is_empty(), "group {group} has a prepared transaction");
+        let machine = queue::OfflineMachine::new(machine, |_| true);
         for queue in contents.metadata.queues_in_group(group) {
             let parts = machine.read_stream(queue.id, StreamStart::Offset(0));
             let appended = parts.flat_map(|part| part.slots.map(move |slot| MessageRef { index: part.index, slot }));

@@ -32,9 +32,10 @@ pub enum AdminError {
     /// A group did not answer.
     #[error("no majority of the cluster answered")]
     Unavailable,
-    /// A message is needed whose body has not come from another replica in time.
+    /// A message is needed whose body has not come from another replica in time, or a large command has not ended in time.
     #[error(
-        "a message of the queue is damaged and not repaired yet: try again later, and see `quorate ctl disks status`"
+        "a message of the queue is damaged and not repaired yet, or the queue is still busy with a large command: try again \
+         later, and see `quorate ctl disks status`"
     )]
     Unrepaired,
 }

@@ -2,7 +2,7 @@
 
 use types::QueueId;
 
-use crate::{Machine, Outcome, Refusal, Reply, lanes::Lanes, streams};
+use crate::{Machine, Outcome, Peeked, Refusal, Reply, lanes::Lanes, streams};
 
 pub(super) fn apply(machine: &mut Machine, queue: QueueId, from: u64, bytes_max: u64, out: &mut Outcome) -> Reply {
     // What is dropped or given away by what came before in this entry is not seen any more.
@@ -10,7 +10,7 @@ pub(super) fn apply(machine: &mut Machine, queue: QueueId, from: u64, bytes_max:
     match machine.queues.get(&queue) {
         Some(state) => Reply::Peeked(match &state.stream {
             Some(index) => streams::peek(index, from, bytes_max),
-            None => Lanes::peek(state.all_lanes(), from, bytes_max),
+            None => Peeked { is_half_done: state.is_catching_up(), ..Lanes::peek(state.all_lanes(), from, bytes_max) },
         }),
         None => Reply::Refused(Refusal::NoSuchQueue),
     }

@@ -31,13 +31,7 @@ pub(super) fn recall(
 ) -> Reply {
     let key = scope.consumer(number);
     let stopped = machine.with_queue(queue, out, |state, work| {
-        let Some(slot) = state.consumers.find(&key) else {
-            return Reply::Stopped {
-                last_seq: 0,
-                ready: state.ready(),
-                is_labelling: state.has_messages_to_come(work),
-            };
-        };
+        let Some(slot) = state.consumers.find(&key) else { return state.stopped(0, work) };
         let consumer = state.consumers.get_mut(slot);
         let last_seq = consumer.held.next_seq() - 1;
         consumer.credit = consumer.credit.min(keep_up_to);
@@ -47,7 +41,7 @@ pub(super) fn recall(
         let verdict = if may_be_overtaken { Verdict::Withdraw } else { Verdict::Recall };
         let unsent = SeqRange { first: keep_up_to.saturating_add(1), last: last_seq };
         state.give_up(&key, &[unsent], verdict, work);
-        Reply::Stopped { last_seq, ready: state.ready(), is_labelling: state.has_messages_to_come(work) }
+        state.stopped(last_seq, work)
     });
-    stopped.unwrap_or(Reply::Stopped { last_seq: 0, ready: 0, is_labelling: false })
+    stopped.unwrap_or(Reply::Stopped { last_seq: 0, ready: 0, is_labelling: false, is_catching_up: false })
 }

@@ -53,16 +53,10 @@ pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome)
     Reply::Done
 }
 
-impl Machine {
-    /// Lets all streams continue at the first offset of a generation, in an entry of its own. Queues stay as they are.
-    pub fn skip_offsets(&mut self, generation: u64) {
-        let out = &mut Outcome::default();
-        self.live.open(self.next_index);
-        self.next_index += 1;
-        for id in Vec::from_iter(self.queues().filter(|id| !self.queues.contains_key(id))) {
-            self.with_streams(&Scope::default(), out, |streams, cx| streams.skip_to(id, first_of(generation), cx));
-        }
-        self.live.close(false, &mut out.dead);
+/// Lets all streams continue at the first offset of a generation.
+pub(crate) fn skip_offsets(machine: &mut Machine, generation: u64, out: &mut Outcome) {
+    for id in Vec::from_iter(machine.queues().filter(|id| !machine.queues.contains_key(id))) {
+        machine.with_streams(&Scope::default(), out, |streams, cx| streams.skip_to(id, first_of(generation), cx));
     }
 }
 

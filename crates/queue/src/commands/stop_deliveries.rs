@@ -16,19 +16,13 @@ pub(super) fn apply(
     machine.serve_first(queue, out);
     let key = scope.consumer(number);
     let stopped = machine.with_queue(queue, out, |state, work| {
-        let Some(slot) = state.consumers.find(&key) else {
-            return Reply::Stopped {
-                last_seq: 0,
-                ready: state.ready(),
-                is_labelling: state.has_messages_to_come(work),
-            };
-        };
+        let Some(slot) = state.consumers.find(&key) else { return state.stopped(0, work) };
         let consumer = state.consumers.get_mut(slot);
         let last_seq = consumer.held.next_seq() - 1;
         consumer.credit = last_seq;
         let surplus = SeqRange { first: keep_up_to.saturating_add(1), last: last_seq };
         state.give_up(&key, &[surplus], Verdict::Withdraw, work);
-        Reply::Stopped { last_seq, ready: state.ready(), is_labelling: state.has_messages_to_come(work) }
+        state.stopped(last_seq, work)
     });
     stopped.unwrap_or(Reply::Refused(Refusal::NoSuchQueue))
 }

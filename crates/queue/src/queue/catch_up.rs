@@ -10,7 +10,7 @@ use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Verdict, Work};
 use crate::{
-    Overflow, Reference, SettlementKind,
+    Overflow, Reference, Reply, SettlementKind,
     frozen::{AT_ONCE_MESSAGES, Budget, INDEXED_WEIGHT},
     held::Taken,
     lanes::Lanes,
@@ -93,9 +93,14 @@ impl Queue {
         }
     }
 
-    /// Returns whether a consumer that finds nothing has to ask again.
-    pub(crate) fn has_messages_to_come(&self, work: &Work<'_>) -> bool {
-        self.needs_labels() || self.is_catching_up() || self.has_deliveries_left(work)
+    /// Returns the answer to a consumer's stop, which says whether one that has found nothing has to ask again.
+    pub(crate) fn stopped(&self, last_seq: u64, work: &Work<'_>) -> Reply {
+        Reply::Stopped {
+            last_seq,
+            ready: self.ready(),
+            is_labelling: self.needs_labels() || self.is_catching_up() || self.has_deliveries_left(work),
+            is_catching_up: self.is_catching_up() || self.is_relabelling(),
+        }
     }
 
     /// Notes which work is left after a command or a step, and has the next tick continue it.

@@ -31,7 +31,7 @@ impl Queue {
         let ready =
             Lanes::in_order(self.all_lanes(), position).map(|message| (Place::Ready(message.position), message));
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.places_from(from));
-        let mut page = Peeked::default();
+        let mut page = Peeked { is_half_done: self.is_catching_up(), ..Peeked::default() };
         let mut bytes = 0;
         for (place, message) in ready.chain(delayed) {
             if page.messages.len() == PEEKED_MAX || bytes >= PAGE_BYTES {

@@ -20,6 +20,11 @@ impl Queue {
         self.index.as_ref().is_some_and(|index| self.lanes.messages() > 0 || index.is_scanning())
     }
 
+    /// Returns whether deliveries wait for the labels of messages that are older than labelled ones.
+    pub(super) fn is_relabelling(&self) -> bool {
+        self.index.as_ref().is_some_and(|index| index.waits_for_labels)
+    }
+
     pub(crate) fn label_job(&self) -> Option<LabelJob> {
         let index = self.index.as_ref()?;
         self.needs_labels().then(|| index.job(&self.lanes, self.config.grouping.as_deref()))

@@ -80,13 +80,13 @@ impl Queue {
         self.touch(work.latest);
         self.polled_at = work.now;
         if self.is_catching_up() {
-            return Reply::Unfinished;
+            return Reply::CatchingUp;
         }
         if self.is_halted() {
             return Reply::Empty;
         }
-        if self.index.as_ref().is_some_and(|index| index.waits_for_labels) {
-            return Reply::Unfinished;
+        if self.is_relabelling() {
+            return Reply::CatchingUp;
         }
         let message = match self.take_labelled(session) {
             None if self.config.grouping.is_none() => self.take_one(),

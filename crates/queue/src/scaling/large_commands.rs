@@ -9,16 +9,16 @@ use crate::{
 };
 
 /// A little more than one step of a purge.
-const LONG: u64 = 120_000;
+pub(super) const LONG: u64 = 120_000;
 
-fn in_steps(config: QueueConfig) -> Group {
+pub(super) fn in_steps(config: QueueConfig) -> Group {
     let mut group = Group::new(config);
     group.run(0, Command::AdoptFormat(Capability::BoundedCommands.format()));
     group
 }
 
 /// Fills a queue with runs of 1,000 equal messages.
-fn filled(count: u64, options: EnqueueOptions) -> Group {
+pub(super) fn filled(count: u64, options: EnqueueOptions) -> Group {
     let mut group = in_steps(QueueConfig::default());
     for _ in 0..count / 1000 {
         let runs = vec![EnqueueRun { queue: QUEUE, first_slot: 0, count: 1000, options }];
@@ -27,13 +27,13 @@ fn filled(count: u64, options: EnqueueOptions) -> Group {
     group
 }
 
-fn reply(out: &Outcome) -> &Reply {
+pub(super) fn reply(out: &Outcome) -> &Reply {
     let ChunkResult::Applied(replies) = &out.replies[0].result else { panic!("{out:?}") };
     &replies[0]
 }
 
 /// Ticks until nothing is due, beside a replica that was restored half way. Returns the number of delivered messages.
-fn finish(group: &mut Group) -> usize {
+pub(super) fn finish(group: &mut Group) -> usize {
     let mut restored = Group { machine: Machine::restore(group.machine.snapshot()).unwrap(), now: group.now };
     let mut delivered = 0;
     while group.machine.next_deadline().is_some_and(|deadline| deadline.0 <= group.now) {
@@ -99,7 +99,7 @@ fn a_consumer_gets_no_expired_message_while_they_are_removed_in_steps() {
         group
     });
     assert_eq!(group.stats().expired, longer.stats().expired);
-    assert_eq!(reply(&group.run(2, Command::Get { queue: QUEUE, no_ack: true })), &Reply::Unfinished);
+    assert_eq!(reply(&group.run(2, Command::Get { queue: QUEUE, no_ack: true })), &Reply::CatchingUp);
     let delivered_meanwhile = group.stats().delivered;
     assert_eq!(finish(&mut group) + usize::try_from(delivered_meanwhile).unwrap(), 3);
     assert_eq!(group.stats().expired, LONG);
@@ -254,7 +254,7 @@ fn a_checkpoint_copies_no_list_of_all_queues_keys_or_live_entries() {
     assert!(many < 2 * few, "{few} and {many} bytes");
 }
 
-fn grouped(count: u64, groups: u64) -> Group {
+pub(super) fn grouped(count: u64, groups: u64) -> Group {
     let grouping = Some(Box::new(Grouping { is_ordered: true, ..Grouping::default() }));
     let mut group = in_steps(QueueConfig { grouping, ..QueueConfig::default() });
     group.publish_labelled(count, |position| position % groups);

@@ -261,8 +261,8 @@ fn answer(answer: Answer) -> p::Answer {
         Answer::Reply(Reply::Purged { messages }) => W::Purged(messages),
         Answer::Reply(Reply::Depth { messages, consumers }) => W::Depth(p::Depth { messages, consumers }),
         Answer::Reply(Reply::Subscribed { next_offset }) => W::Subscribed(next_offset),
-        Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling }) => {
-            W::Stopped(p::Stopped { last_seq, ready, is_labelling })
+        Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling, is_catching_up }) => {
+            W::Stopped(p::Stopped { last_seq, ready, is_labelling, is_catching_up })
         }
         Answer::Reply(Reply::Positions(runs)) => {
             W::Positions(p::Positions { runs: runs.iter().flat_map(|run| [run.first, run.last]).collect() })
@@ -274,7 +274,7 @@ fn answer(answer: Answer) -> p::Answer {
             RollbackCause::NotHeld => W::NotHeldInQueue(queue.0),
         },
         Answer::Reply(Reply::Clients(page)) => W::Clients(clients::to_wire(*page)),
-        Answer::Reply(Reply::Unfinished) => W::Unfinished(p::Nothing {}),
+        Answer::Reply(Reply::Unfinished | Reply::CatchingUp) => W::Unfinished(p::Nothing {}),
         Answer::Reply(Reply::Refused(refusal)) => W::Refused(refusal_code(refusal)),
     };
     p::Answer { answer: Some(answer) }
@@ -320,7 +320,9 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::Purged(messages) => Reply::Purged { messages },
         W::Depth(depth) => Reply::Depth { messages: depth.messages, consumers: depth.consumers },
         W::Subscribed(next_offset) => Reply::Subscribed { next_offset },
-        W::Stopped(p::Stopped { last_seq, ready, is_labelling }) => Reply::Stopped { last_seq, ready, is_labelling },
+        W::Stopped(p::Stopped { last_seq, ready, is_labelling, is_catching_up }) => {
+            Reply::Stopped { last_seq, ready, is_labelling, is_catching_up }
+        }
         W::Positions(p::Positions { runs }) => {
             let (runs, []) = runs.as_chunks() else { return Err(unknown) };
             Reply::Positions(runs.iter().map(|&[first, last]| SeqRange { first, last }).collect())

@@ -13,7 +13,7 @@ mod letters;
 mod named;
 mod waiting;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use capabilities::Capability;
@@ -39,6 +39,9 @@ use crate::{
     queues::client::GroupClient,
     raft::{batcher::Batcher, copies::Copies},
 };
+
+/// The pause after which a reader asks again while its queue finishes a large command: that between two ticks.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(5);
 
 /// The task that carries out the decisions of one group.
 pub(crate) struct Effects {
@@ -229,6 +232,7 @@ impl Effects {
                     bytes += record.len();
                     Answer::Got(got, record)
                 }
+                reply if reply.is_half_done() => Answer::Repairing { retry_after: CATCH_UP_PAUSE },
                 Reply::Peeked(peeked) => {
                     let answer = self.peeked(node, peeked).await;
                     if let Answer::Peeked(page) = &answer {

@@ -22,8 +22,8 @@ use replication_core::{
 use storage::{Checkpoint, Completion, InstalledSnapshot, LogStore};
 use types::{GroupId, NodeId, Timestamp};
 
-pub(super) use self::contents::drop_commands;
 pub use self::contents::{Contents, Part, Totals};
+pub(super) use self::contents::{drop_commands, take_offline};
 use super::{
     founding::{Founding, FoundingError},
     recover::RecoverError,

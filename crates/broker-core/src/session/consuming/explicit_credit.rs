@@ -31,7 +31,7 @@ pub(crate) struct ExplicitCredit {
     is_lowered: bool,
     wants_echo: bool,
     drain: Drain,
-    /// How often the present drain was repeated for messages without labels.
+    /// How often the present drain was repeated for messages without labels, since the last delivery.
     label_waits: u8,
 }
 
@@ -53,15 +53,16 @@ impl ExplicitCredit {
     pub(super) fn take(&mut self) -> bool {
         let may = self.sent < self.limit;
         self.sent += u64::from(may);
+        self.label_waits = 0;
         may
     }
 
-    /// Has a drain that was just answered ask again.
-    pub(super) fn await_labels(&mut self) {
+    /// Has a drain that was just answered ask again: for as long as its queue catches up, and a few times for labels.
+    pub(super) fn await_more(&mut self, is_catching_up: bool) {
         if let Drain::Arriving { has_more, .. } = &mut self.drain
             && self.label_waits < super::LABEL_WAITS_MAX
         {
-            self.label_waits += 1;
+            self.label_waits += u8::from(!is_catching_up);
             *has_more = true;
         }
     }

@@ -148,10 +148,10 @@ impl Consuming {
             return;
         }
         let Stop { kind, keep_up_to, .. } = *stop;
-        let (last_seq, ready, is_labelling) = match replies {
+        let (last_seq, ready, is_labelling, is_catching_up) = match replies {
             ChunkReplies::Applied(answers) => match answers.get(at) {
-                Some(&Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling })) => {
-                    (last_seq, ready, is_labelling)
+                Some(&Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling, is_catching_up })) => {
+                    (last_seq, ready, is_labelling, is_catching_up)
                 }
                 // The queue is gone, and the consumer ends with it.
                 _ => return,
@@ -166,7 +166,7 @@ impl Consuming {
         consumer.stop = Some(Stop { kind, keep_up_to, last_seq: Some(last_seq), superseded: 0 });
         consumer.answer_flow(cx, endpoint, keep_up_to, last_seq, ready);
         if is_labelling && let Some(credit) = &mut consumer.explicit {
-            credit.await_labels();
+            credit.await_more(is_catching_up);
         }
         self.credit_due.push(number);
         endpoint.has_work(cx.shared);

@@ -7,7 +7,7 @@ use std::{
 
 use archive::{Item, Manifest, Reader};
 use capabilities::{Capability, Level};
-use queue::{At, Chunk, Command, Outcome};
+use queue::{Command, OfflineMachine};
 use replication_core::queues::settings::{create_command, restart_commands};
 use types::{Blob, GroupId, QueueId, Timestamp};
 
@@ -37,8 +37,8 @@ pub enum Part {
         /// The position in the archive at which they end.
         end: u64,
     },
-    /// The queues and streams, [without sessions](queue::Machine::leave_cluster).
-    State(Box<queue::Machine>),
+    /// The queues and streams, [without sessions](OfflineMachine::leave_cluster).
+    State(Box<OfflineMachine>),
 }
 
 /// The totals of an archive.
@@ -116,13 +116,13 @@ impl<R: Read> Contents<R> {
             waiting.push((group, queues, lacking));
             // A later group may have the decision of a prepared transaction.
             let is_ready =
-                |(_, queues, _): &mut (_, queue::Machine, _)| group.0 == last || queues.prepared().is_empty();
+                |(_, queues, _): &mut (_, OfflineMachine, _)| group.0 == last || queues.prepared().is_empty();
             for (group, mut queues, lacking) in waiting.extract_if(.., is_ready) {
                 queues.end_transactions(|id| committed.contains(&id));
                 queues.leave_cluster(now);
                 if !lacking.is_empty() {
                     let drops = drop_commands(&queues, &lacking, &mut self.without_body);
-                    apply(&mut queues, drops, now);
+                    queues.apply(drops, now);
                 }
                 totals.messages += queues.live_messages();
                 totals.overdue += queues.overdue_messages();
@@ -138,14 +138,14 @@ impl<R: Read> Contents<R> {
         group: GroupId,
         now: Timestamp,
         take: &mut dyn FnMut(GroupId, Part) -> Result<(), Error>,
-    ) -> Result<(queue::Machine, BTreeSet<u64>), Error> {
+    ) -> Result<(OfflineMachine, BTreeSet<u64>), Error> {
         let (mut segments, mut item) = (Vec::new(), self.reader.next_item()?);
         while let Some(Item::Segment(key, segment)) = item {
             segments.push((key, segment));
             item = self.reader.next_item()?;
         }
         let (is_round, is_left_out) = (self.manifest().origin.is_some(), self.manifest().left_out.contains(&group.0));
-        let mut queues = if is_left_out && segments.is_empty() {
+        let queues = if is_left_out && segments.is_empty() {
             queue::Machine::new()
         } else {
             queue::Machine::restore(segments).map_err(|why| unreadable(group, why))?
@@ -167,11 +167,11 @@ impl<R: Read> Contents<R> {
         if item != Some(Item::End) {
             return Err(unreadable(group, "it has an unknown layout"));
         }
-        queues.end_move(|queue| self.metadata.queue_by_id(queue).is_some_and(|queue| queue.group == group));
+        let mut queues = take_offline(queues, group, &self.metadata);
         if is_left_out {
             // The other groups remember the numbers that its queues had reached.
             let commands = restart_commands(&self.metadata, group, self.generation(), now);
-            apply(&mut queues, commands, now);
+            queues.apply(commands, now);
         }
         if is_round {
             self.skip_offsets(group, &mut queues);
@@ -180,21 +180,20 @@ impl<R: Read> Contents<R> {
     }
 
     /// Moves the streams beyond the offsets that the old site gave out after the round (ADR 0080).
-    fn skip_offsets(&self, group: GroupId, queues: &mut queue::Machine) {
+    fn skip_offsets(&self, group: GroupId, queues: &mut OfflineMachine) {
         let mut commands = Vec::from_iter(queues.command_to_follow(Capability::PartialRestore.format()));
         // A stream that was just declared may not be in its group yet.
         let is_new = |queue: &&metadata::Queue| queue.is_stream() && queues.stream_state(queue.id).is_none();
         let new = self.metadata.queues_in_group(group).filter(is_new);
         commands.extend(new.map(|stream| create_command(&self.metadata, stream.id)));
-        let time = queues.time();
-        apply(queues, commands, time);
+        queues.apply(commands, queues.time());
         queues.skip_offsets(self.generation());
     }
 }
 
 /// Returns the commands that drop the messages of these entries, and counts those by queue.
 pub(in crate::cluster) fn drop_commands(
-    queues: &queue::Machine,
+    queues: &OfflineMachine,
     entries: &BTreeSet<u64>,
     counts: &mut BTreeMap<QueueId, u64>,
 ) -> Vec<Command> {
@@ -208,9 +207,13 @@ pub(in crate::cluster) fn drop_commands(
     lost.into_iter().map(|(queue, entries)| Command::DropLost { queue, entries: Vec::from_iter(entries) }).collect()
 }
 
-fn apply(queues: &mut queue::Machine, commands: Vec<Command>, proposed_at: Timestamp) {
-    let at = At { index: queues.next_index(), proposed_at };
-    queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
+/// Finishes what a group's machine has begun. The metadata decides an interrupted move.
+pub(in crate::cluster) fn take_offline(
+    queues: queue::Machine,
+    group: GroupId,
+    metadata: &metadata::Machine,
+) -> OfflineMachine {
+    OfflineMachine::new(queues, |queue| metadata.queue_by_id(queue).is_some_and(|queue| queue.group == group))
 }
 
 pub(super) fn unreadable(group: GroupId, why: impl ToString) -> Error {
