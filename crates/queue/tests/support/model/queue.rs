@@ -1,0 +1,485 @@
+//! One queue of the model.
+
+use std::cmp::Reverse;
+
+use queue::{
+    ConsumerOptions, DeadLetterStrategy, DeathReason, Delay, EndReason, EnqueueOptions, Overflow, PEEKED_MAX, Peeked,
+    QueueConfig, Reply, RetryKind,
+};
+use types::{ConsumerKey, MessageRef, QueueId, SeqRange, SessionId};
+
+use super::{Effects, Letters, delivered};
+
+/// A message of one queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Message {
+    /// Where it is among the queue's messages.
+    pub place: u64,
+    pub reference: MessageRef,
+    pub size: u32,
+    pub redelivered: bool,
+    pub delivery_count: u32,
+    pub priority: u8,
+    pub expires_at: u64,
+    /// When it was given to its holder.
+    pub since: u64,
+}
+
+#[derive(Clone, Debug)]
+pub struct Consumer {
+    pub key: ConsumerKey,
+    pub options: ConsumerOptions,
+    pub credit: u64,
+    pub attached: bool,
+    pub next_seq: u64,
+    pub held: Vec<(u64, Message)>,
+    pub order: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Queue {
+    pub config: QueueConfig,
+    pub used_at: u64,
+    pub end: Option<EndReason>,
+    pub enqueued: Vec<Message>,
+    /// By priority and place.
+    pub ready: Vec<Message>,
+    pub consumers: Vec<Consumer>,
+    /// Who can be given a message, in the order of service.
+    pub turns: Vec<ConsumerKey>,
+    pub settled: u64,
+    pub discarded: u64,
+    pub purged: u64,
+    pub expired: u64,
+    pub dropped: u64,
+    pub given_up: u64,
+    pub rejected: u64,
+    pub letters: Letters,
+    pub parked: Vec<Parked>,
+    next_place: u64,
+    /// The single active consumer.
+    pub active: Option<ConsumerKey>,
+    pub next_order: u64,
+    pub now: u64,
+}
+
+/// A message that may not be delivered yet.
+#[derive(Clone, Debug)]
+pub struct Parked {
+    due: u64,
+    pub message: Message,
+    /// Of one that was never in the queue: what it asked for.
+    new: Option<EnqueueOptions>,
+}
+
+impl Queue {
+    pub fn peek(&self, from: u64, bytes_max: u64) -> Peeked {
+        let mut all: Vec<_> = self.ready.iter().filter(|message| message.place >= from).collect();
+        all.sort_by_key(|message| message.place);
+        let mut bytes = 0;
+        let fits = all.iter().take(PEEKED_MAX).take_while(|message| {
+            bytes += u64::from(message.size);
+            bytes <= bytes_max
+        });
+        let count = fits.count().max(1).min(all.len());
+        Peeked {
+            next_key: None,
+            counts: Vec::new(),
+            places: Vec::new(),
+            next_place: None,
+            messages: all[..count].iter().map(|message| message.reference).collect(),
+            next: all.get(count).map(|message| message.place),
+        }
+    }
+}
+
+impl Consumer {
+    pub fn new(key: ConsumerKey, options: ConsumerOptions, attached: bool) -> Self {
+        Consumer { key, options, credit: options.initial_credit, attached, next_seq: 1, held: Vec::new(), order: 0 }
+    }
+
+    pub fn has_capacity(&self) -> bool {
+        if self.options.prefetch == 0 || self.options.no_ack {
+            self.attached && self.next_seq <= self.credit
+        } else {
+            self.attached && self.held.len() < self.options.prefetch as usize
+        }
+    }
+
+    /// When it has held a message for too long.
+    pub fn timeout_at(&self) -> Option<u64> {
+        let (_, oldest) = self.held.first().filter(|_| self.attached)?;
+        Some(oldest.since + self.options.timeout_ms?.max(1))
+    }
+}
+
+impl Queue {
+    pub fn find(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
+        self.consumers.iter_mut().find(|consumer| consumer.key == key)
+    }
+
+    pub fn attached(&self) -> usize {
+        self.consumers.iter().filter(|consumer| consumer.attached).count()
+    }
+
+    pub fn sort(&mut self) {
+        self.ready.sort_by_key(|message| (Reverse(message.priority), message.place));
+        self.consumers.sort_by_key(|consumer| consumer.key);
+        self.consumers.retain(|consumer| {
+            consumer.attached || !consumer.held.is_empty() || consumer.key.number == ConsumerKey::GET
+        });
+        let only = self.choose();
+        let may_get =
+            |consumer: &&Consumer| consumer.has_capacity() && only.is_none_or(|only| only == Some(consumer.key));
+        let able: Vec<_> = self.consumers.iter().filter(may_get).map(|consumer| consumer.key).collect();
+        self.turns.retain(|key| able.contains(key));
+        self.turns.extend(able.into_iter().filter(|key| !self.turns.contains(key)).collect::<Vec<_>>());
+    }
+
+    /// Who may get messages; `None`: all.
+    pub fn choose(&mut self) -> Option<Option<ConsumerKey>> {
+        if !self.config.single_active_consumer {
+            self.active = None;
+            return None;
+        }
+        let attached: Vec<&Consumer> = self.consumers.iter().filter(|consumer| consumer.attached).collect();
+        let best = attached.iter().min_by_key(|consumer| (Reverse(consumer.options.priority), consumer.order));
+        let active = attached.iter().find(|consumer| Some(consumer.key) == self.active);
+        let (Some(best), active) = (best, active.copied()) else {
+            self.active = None;
+            return Some(None);
+        };
+        let active = active.unwrap_or(best);
+        let waits = best.options.priority > active.options.priority;
+        let (chosen, may_get) = match waits {
+            true if active.held.is_empty() => (best.key, true),
+            true => (active.key, false),
+            false => (active.key, true),
+        };
+        self.active = Some(chosen);
+        Some(may_get.then_some(chosen))
+    }
+
+    /// Takes who is next out of the turns.
+    pub fn next_turn(&mut self) -> ConsumerKey {
+        let priority = |key: &ConsumerKey| self.consumers.iter().find(|it| it.key == *key).unwrap().options.priority;
+        let highest = self.turns.iter().map(priority).max();
+        let next = self.turns.iter().position(|key| Some(priority(key)) == highest).unwrap();
+        self.turns.remove(next)
+    }
+
+    pub fn serve(&mut self, id: QueueId, effects: &mut Effects) {
+        while !self.ready.is_empty() && !self.turns.is_empty() {
+            let message = Message { since: self.now, ..self.ready.remove(0) };
+            let key = self.next_turn();
+            let consumer = self.find(key).unwrap();
+            effects.deliveries.push((key, id, consumer.next_seq, delivered(&message)));
+            if !consumer.options.no_ack {
+                consumer.held.push((consumer.next_seq, message));
+            }
+            consumer.next_seq += 1;
+            let (goes_on, no_ack) = (consumer.has_capacity(), consumer.options.no_ack);
+            self.settled += u64::from(no_ack);
+            if goes_on {
+                self.turns.push(key);
+            }
+        }
+    }
+
+    /// Takes from a consumer what it holds in the ranges.
+    pub fn take(&mut self, key: ConsumerKey, ranges: &[SeqRange]) -> Vec<Message> {
+        let Some(consumer) = self.find(key) else { return Vec::new() };
+        let mut taken = Vec::new();
+        for range in ranges {
+            consumer.held.retain(|(seq, message)| {
+                let is_named = range.first <= *seq && *seq <= range.last;
+                taken.extend(is_named.then_some(*message));
+                !is_named
+            });
+        }
+        taken
+    }
+
+    pub fn held(&mut self, key: ConsumerKey, seq: u64) -> Option<&mut Message> {
+        self.find(key)?.held.iter_mut().find(|(held, _)| *held == seq).map(|(_, message)| message)
+    }
+
+    /// The new record takes the place of the old one, also in the order of publishing.
+    pub fn replace(&mut self, key: ConsumerKey, seq: u64, new: MessageRef) {
+        let Some(held) = self.held(key, seq) else { return };
+        let (place, old) = (held.place, std::mem::replace(&mut held.reference, new));
+        let mut published = self.enqueued.iter_mut();
+        if let Some(message) = published.find(|message| (message.place, message.reference) == (place, old)) {
+            message.reference = new;
+        }
+    }
+
+    pub fn stop(&mut self, key: ConsumerKey, keep_up_to: u64, now: u64) -> Reply {
+        let last_seq = self.find(key).map_or(0, |consumer| {
+            consumer.credit = consumer.next_seq - 1;
+            consumer.credit
+        });
+        self.withdraw(key, keep_up_to, true, now);
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false }
+    }
+
+    pub fn competitors(&self, key: ConsumerKey) -> Vec<&Consumer> {
+        let competes = |other: &&Consumer| match self.active {
+            Some(active) => other.key == active,
+            None => other.attached || other.key.number == ConsumerKey::GET,
+        };
+        self.consumers.iter().filter(|other| other.key != key).filter(competes).collect()
+    }
+
+    pub fn recall(&mut self, key: ConsumerKey, keep_up_to: u64, now: u64) -> Reply {
+        let last_seq = self.find(key).map_or(0, |consumer| {
+            consumer.credit = consumer.credit.min(keep_up_to);
+            consumer.next_seq - 1
+        });
+        let marks = self.competitors(key).iter().any(|other| other.next_seq > 1);
+        self.withdraw(key, keep_up_to, marks, now);
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false }
+    }
+
+    pub fn withdraw(&mut self, key: ConsumerKey, keep_up_to: u64, marks: bool, now: u64) {
+        for message in self.take(key, &[SeqRange { first: keep_up_to.saturating_add(1), last: u64::MAX }]) {
+            let message = Message { redelivered: message.redelivered || marks, ..message };
+            if message.expires_at <= now {
+                self.expired += 1;
+                self.bury(message, DeathReason::Expired, now);
+            } else {
+                self.ready.push(message);
+            }
+        }
+    }
+
+    pub fn put_back(&mut self, messages: Vec<Message>, failed: bool, now: u64) {
+        for message in messages {
+            let delivery_count = message.delivery_count + u32::from(failed);
+            let message = Message { redelivered: true, delivery_count, ..message };
+            if failed && self.config.delivery_limit.is_some_and(|limit| delivery_count > limit) {
+                self.given_up += 1;
+                self.bury(message, DeathReason::DeliveryLimit, now);
+            } else if message.expires_at <= now {
+                self.expired += 1;
+                self.bury(message, DeathReason::Expired, now);
+            } else if let Some(delay) = self.retry_delay(failed, delivery_count) {
+                let due = (now + delay).min(message.expires_at);
+                self.parked.push(Parked { due, message, new: None });
+            } else {
+                self.ready.push(message);
+            }
+        }
+    }
+
+    pub fn retry_delay(&self, failed: bool, count: u32) -> Option<u64> {
+        let retry = self.config.delayed_retry?;
+        let applies = retry.kind == RetryKind::All || (retry.kind == RetryKind::Failed) == failed;
+        let delay = retry.min_ms * u64::from(count.max(1));
+        Some(delay.min(retry.max_ms.unwrap_or(delay))).filter(|delay| applies && *delay > 0)
+    }
+
+    /// Messages whose delay is over come in.
+    pub fn unpark(&mut self, id: QueueId, now: u64, effects: &mut Effects) {
+        self.parked.sort_by_key(|parked| parked.due);
+        while self.parked.first().is_some_and(|parked| parked.due <= now) {
+            let Parked { due, message, new } = self.parked.remove(0);
+            let Some(options) = new else {
+                if message.expires_at <= now {
+                    self.expired += 1;
+                    self.bury(message, DeathReason::Expired, now);
+                } else {
+                    self.ready.push(message);
+                    self.sort();
+                }
+                continue;
+            };
+            let ttl = [self.config.message_ttl_ms, options.ttl_ms].into_iter().flatten().min();
+            if ttl == Some(0) {
+                self.serve(id, effects);
+            }
+            let expires_at = ttl.map_or(u64::MAX, |ttl| due + ttl);
+            let message = Message { place: self.next_place, expires_at, ..message };
+            self.next_place += 1;
+            self.ready.push(message);
+            self.sort();
+            if ttl == Some(0) {
+                self.serve(id, effects);
+                self.expire(now);
+            }
+        }
+    }
+
+    pub fn bury(&mut self, message: Message, reason: DeathReason, now: u64) {
+        if self.config.dead_letter.is_some() {
+            self.letters.made[reason as usize] += 1;
+            self.letters.last_number += 1;
+            self.letters.pending.push((self.letters.last_number, (message, reason, now)));
+        }
+    }
+
+    /// Messages whose time is over die.
+    pub fn expire(&mut self, now: u64) {
+        let (mut over, ready): (Vec<_>, _) =
+            self.ready.iter().partition(|message: &&Message| message.expires_at <= now);
+        self.ready = ready;
+        over.sort_by_key(|message| (message.expires_at, message.place));
+        for message in over {
+            self.expired += 1;
+            self.bury(message, DeathReason::Expired, now);
+        }
+    }
+
+    /// What counts against the limits.
+    pub fn length(&self) -> (u64, u64) {
+        let mut messages: Vec<&Message> = self.ready.iter().collect();
+        let counts_letters = self.config.dead_letter == Some(DeadLetterStrategy::AtLeastOnce);
+        if counts_letters && self.config.overflow != Overflow::DropHead {
+            messages.extend(self.letters.all());
+        }
+        (messages.len() as u64, messages.iter().map(|message| u64::from(message.size)).sum())
+    }
+
+    pub fn has_room(&self, more: u64, more_bytes: u64) -> bool {
+        let (length, bytes) = self.length();
+        self.config.max_length.is_none_or(|max| length + more <= max)
+            && self.config.max_length_bytes.is_none_or(|max| bytes + more_bytes <= max)
+    }
+
+    /// Drops messages as long as there are too many.
+    pub fn bound(&mut self, id: QueueId, now: u64, effects: &mut Effects) {
+        self.sort();
+        if self.config.overflow != Overflow::DropHead || self.has_room(0, 0) {
+            return;
+        }
+        self.serve(id, effects);
+        while !self.has_room(0, 0) {
+            let lowest = self.ready.iter().map(|message| message.priority).min();
+            let first = self.ready.iter().position(|message| Some(message.priority) == lowest).unwrap();
+            let message = self.ready.remove(first);
+            self.dropped += 1;
+            self.bury(message, DeathReason::MaxLength, now);
+        }
+    }
+
+    /// Messages come in. Returns which of them were rejected.
+    pub fn enqueue(
+        &mut self,
+        id: QueueId,
+        messages: Vec<Message>,
+        options: &EnqueueOptions,
+        now: u64,
+        effects: &mut Effects,
+    ) -> Vec<MessageRef> {
+        let ttl = [self.config.message_ttl_ms, options.ttl_ms].into_iter().flatten().min();
+        let priority = match self.config.max_priority {
+            Some(max) => options.priority.unwrap_or(0).min(max),
+            None => options.priority.unwrap_or(4).min(31),
+        };
+        let due = match options.delay {
+            Delay::None => now,
+            Delay::For(delay) => now + delay,
+            Delay::Until(due) => due.0,
+        };
+        if due > now {
+            let messages = messages.into_iter().map(|message| Message { priority, ..message });
+            let parked: Vec<_> = messages.map(|message| Parked { due, message, new: Some(*options) }).collect();
+            self.enqueued.extend(parked.iter().map(|parked| parked.message));
+            self.parked.extend(parked);
+            return Vec::new();
+        }
+        let expires_at = ttl.map_or(u64::MAX, |ttl| now + ttl);
+        let is_limited = self.config.max_length.is_some() || self.config.max_length_bytes.is_some();
+        let rejects = is_limited && self.config.overflow != Overflow::DropHead && ttl != Some(0);
+        if is_limited || ttl == Some(0) {
+            self.serve(id, effects);
+        }
+        let mut rejected = Vec::new();
+        for message in messages {
+            let message = Message { place: self.next_place, priority, expires_at, ..message };
+            self.sort();
+            if rejects && !self.has_room(1, u64::from(message.size)) && self.turns.is_empty() {
+                self.rejected += 1;
+                rejected.push(message.reference);
+                if self.config.overflow == Overflow::RejectPublishDlx {
+                    self.bury(message, DeathReason::MaxLength, now);
+                }
+                continue;
+            }
+            self.next_place += 1;
+            self.enqueued.push(message);
+            self.ready.push(message);
+            self.sort();
+            if rejects || ttl == Some(0) {
+                self.serve(id, effects);
+            }
+        }
+        if ttl == Some(0) {
+            self.expire(now);
+        }
+        rejected
+    }
+
+    /// Does what is due.
+    pub fn due(&mut self, id: QueueId, now: u64, effects: &mut Effects) {
+        self.consumers.sort_by_key(|consumer| consumer.key);
+        while let Some(consumer) = self.consumers.iter_mut().find(|it| it.timeout_at().is_some_and(|at| at <= now)) {
+            let (key, after_ms) = (consumer.key, consumer.options.timeout_ms.unwrap());
+            let held = std::mem::take(&mut consumer.held);
+            self.detach(key, now);
+            self.put_back(held.into_iter().map(|(_, message)| message).collect(), false, now);
+            effects.cancelled.insert((key, id, after_ms));
+            self.sort();
+        }
+        self.sort();
+        self.unpark(id, now, effects);
+        self.expire(now);
+        let (due, retries) = self.letters.retries.iter().partition(|(due, _)| *due <= now);
+        self.letters.retries = retries;
+        for (_, letter) in due {
+            self.letters.last_number += 1;
+            self.letters.pending.push((self.letters.last_number, letter));
+        }
+        if self.attached() == 0 && self.config.expires_ms.is_some_and(|ms| self.used_at + ms <= now) {
+            self.end = Some(EndReason::Expired);
+        }
+    }
+
+    /// When something is due.
+    pub fn deadline(&self) -> Option<u64> {
+        let end = self.config.expires_ms.filter(|_| self.attached() == 0).map(|ms| self.used_at + ms);
+        let expiries = self.ready.iter().map(|message| message.expires_at).filter(|at| *at < u64::MAX);
+        let retries = self.letters.retries.iter().map(|(due, _)| *due);
+        let timeouts = self.consumers.iter().filter_map(Consumer::timeout_at);
+        end.into_iter()
+            .chain(expiries)
+            .chain(retries)
+            .chain(timeouts)
+            .chain(self.parked.iter().map(|parked| parked.due))
+            .min()
+    }
+
+    pub fn detach(&mut self, key: ConsumerKey, now: u64) {
+        let Some(consumer) = self.find(key).filter(|consumer| consumer.attached) else { return };
+        consumer.attached = false;
+        if self.attached() == 0 {
+            self.used_at = now;
+            self.end = self.config.auto_delete.then_some(EndReason::LastConsumer);
+        }
+    }
+
+    pub fn close(&mut self, session: SessionId, now: u64) {
+        for key in self.consumers.iter().map(|consumer| consumer.key).collect::<Vec<_>>() {
+            if key.session == session {
+                self.detach(key, now);
+            }
+        }
+        for consumer in std::mem::take(&mut self.consumers) {
+            if consumer.key.session == session {
+                self.put_back(consumer.held.into_iter().map(|(_, message)| message).collect(), true, now);
+            } else {
+                self.consumers.push(consumer);
+            }
+        }
+    }
+}
