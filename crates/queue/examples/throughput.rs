@@ -38,7 +38,7 @@ struct Feeder {
 
 impl Feeder {
     fn new(queues: u64) -> Self {
-        let mut feeder = Feeder { machine: Machine::new(), index: 0, out: Outcome::default() };
+        let mut feeder = Feeder { machine: Machine::latest(), index: 0, out: Outcome::default() };
         for queue in 1..=queues {
             let create = Command::CreateQueue { queue: QueueId(queue), config: QueueConfig::default() };
             feeder.apply(&[chunk(vec![create], 0)]);

@@ -21,6 +21,21 @@ pub fn switch_command(group: DataFormat, cluster: DataFormat) -> Option<Command>
 }
 
 impl Machine {
+    /// Creates a machine without queues in the latest format. A replica begins with [`Machine::new`] instead, since its log
+    /// has the switches.
+    pub fn latest() -> Self {
+        Machine::in_format(DataFormat::LATEST)
+    }
+
+    /// Creates a machine without queues that has followed a cluster of this format.
+    pub fn in_format(cluster: DataFormat) -> Self {
+        let mut machine = Machine::new();
+        if let Some(command) = machine.command_to_follow(cluster) {
+            machine.switch(&command, &mut Outcome::default());
+        }
+        machine
+    }
+
     /// Returns whether the group's format has a capability.
     #[inline]
     pub fn has(&self, capability: Capability) -> bool {
@@ -91,13 +106,14 @@ mod tests {
         let (three, four) = (Some(Command::AdoptStreamFormat), Some(Command::AdoptFormat4));
         assert_eq!(commands, [None, None, three, four, Some(Command::AdoptFormat(DataFormat::V5))]);
         for cluster in DataFormat::ALL {
-            let mut machine = Machine::new();
-            if let Some(command) = machine.command_to_follow(cluster) {
-                machine.switch(&command, &mut Outcome::default());
-            }
-            assert_eq!(machine.command_to_follow(cluster), None, "format {cluster}");
+            assert_eq!(Machine::in_format(cluster).command_to_follow(cluster), None, "format {cluster}");
         }
         assert_eq!(SWITCHES[0].0, GROUP_FORMAT_LATEST);
+    }
+
+    #[test]
+    fn a_log_is_replayed_from_format_1() {
+        assert_eq!((Machine::new().format, Machine::latest().format), (DataFormat::V1, GROUP_FORMAT_LATEST));
     }
 
     #[test]

@@ -166,7 +166,10 @@ fn a_consumer_that_holds_a_message_for_too_long_is_cancelled_and_its_messages_re
     let out = group.wait(1);
     let reason = CancelReason::Timeout { after_ms: 100 };
     assert_eq!(out.cancelled, [Cancelled { consumer: consumer(1), queue: QUEUE, reason }]);
-    assert_eq!((group.machine.nodes(), group.machine.next_deadline()), (vec![], None));
+    assert_eq!(group.machine.next_deadline(), None);
+    assert!(group.machine.has_session(me()), "the notice stays until the session has heard it");
+    group.run(Command::Detach { queue: QUEUE, number: 1 });
+    assert_eq!(group.machine.nodes(), []);
     let (_, out) = group.act(attach(2, prefetch(9)));
     assert_eq!(out.deliveries[0].messages, [again(index, 0, 0), again(index, 1, 0)], "that was no failure");
 }

@@ -99,7 +99,7 @@ fn delayed_messages_are_not_seen_but_by_who_deletes_an_empty_queue() {
     let mut group = Group::new();
     group.run(wishing(&[after(100)]));
     let index = group.index;
-    assert_eq!(group.run(Command::Purge { queue: QUEUE }), Reply::Purged { messages: 0 });
+    assert_eq!(group.run(Command::Inspect { queue: QUEUE }), Reply::Depth { messages: 0, consumers: 0 });
     assert_eq!(group.run(Command::Get { queue: QUEUE, no_ack: true }), Reply::Empty);
     let delete = |if_empty| Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty };
     assert!(matches!(group.run(delete(true)), Reply::Refused(_)));

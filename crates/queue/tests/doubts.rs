@@ -20,12 +20,6 @@ use group::*;
 const HOUR: u64 = 3_600_000;
 const DELETE_IF_EMPTY: Command = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: true };
 
-fn latest(config: QueueConfig) -> Group {
-    let mut group = Group::with(config);
-    group.run(Command::AdoptFormat(DataFormat::V5));
-    group
-}
-
 fn dead_lettering() -> QueueConfig {
     QueueConfig { dead_letter: Some(DeadLetterStrategy::AtMostOnce), ..QueueConfig::default() }
 }
@@ -40,7 +34,7 @@ fn exists(group: &Group) -> bool {
 
 #[test]
 fn an_interrupted_delivery_is_flagged_and_brings_a_message_no_closer_to_its_limit() {
-    let mut group = latest(QueueConfig { delivery_limit: Some(1), ..QueueConfig::default() });
+    let mut group = Group::with(QueueConfig { delivery_limit: Some(1), ..QueueConfig::default() });
     let index = group.publish(1);
     for _ in 0..3 {
         group.run(attach(1, prefetch(1)));
@@ -58,7 +52,7 @@ fn an_interrupted_delivery_is_flagged_and_brings_a_message_no_closer_to_its_limi
 #[test]
 fn an_outage_does_not_count_as_unused_whether_it_is_announced_or_makes_a_tick_late() {
     for (outage_ms, command) in [(500, Command::Resume), (HOUR, Command::Resume), (HOUR, Command::Tick)] {
-        let mut group = latest(QueueConfig { expires_ms: Some(1000), ..QueueConfig::default() });
+        let mut group = Group::with(QueueConfig { expires_ms: Some(1000), ..QueueConfig::default() });
         group.wait(400);
         group.now += outage_ms;
         group.run(command);
@@ -74,7 +68,7 @@ fn a_queue_ends_by_itself_only_when_its_dead_letters_are_forwarded() {
     let expiring = QueueConfig { message_ttl_ms: Some(100), expires_ms: Some(200), ..dead_lettering() };
     let auto_delete = QueueConfig { auto_delete: true, delivery_limit: Some(0), ..dead_lettering() };
     for config in [expiring, auto_delete] {
-        let mut group = latest(config.clone());
+        let mut group = Group::with(config.clone());
         group.publish(2);
         if config.auto_delete {
             group.run(attach(1, prefetch(2)));
@@ -93,7 +87,8 @@ fn a_queue_ends_by_itself_only_when_its_dead_letters_are_forwarded() {
 
 #[test]
 fn lifetimes_begin_by_the_later_of_two_clocks() {
-    let mut group = latest(QueueConfig { message_ttl_ms: Some(100), expires_ms: Some(500), ..QueueConfig::default() });
+    let mut group =
+        Group::with(QueueConfig { message_ttl_ms: Some(100), expires_ms: Some(500), ..QueueConfig::default() });
     let latest = Timestamp(group.now + HOUR);
     group.batch(me(), vec![Command::DoubtClock { latest }, publish(&[QUEUE], 1)]);
     group.wait(HOUR + 99);
@@ -107,7 +102,7 @@ fn lifetimes_begin_by_the_later_of_two_clocks() {
 
 #[test]
 fn a_purge_takes_delayed_messages_from_format_5_on() {
-    for (mut group, purged) in [(Group::new(), 0), (latest(QueueConfig::default()), 3)] {
+    for (mut group, purged) in [(Group::in_format(DataFormat::V4), 0), (Group::new(), 3)] {
         let Command::Enqueue(mut enqueue) = publish(&[QUEUE], 3) else { unreachable!() };
         enqueue.runs[0].options.delay = Delay::For(HOUR);
         group.run(Command::Enqueue(enqueue));
@@ -118,7 +113,7 @@ fn a_purge_takes_delayed_messages_from_format_5_on() {
 
 #[test]
 fn a_queue_is_not_empty_while_another_session_holds_a_message() {
-    let mut group = latest(QueueConfig::default());
+    let mut group = Group::new();
     group.publish(1);
     group.run(attach(1, prefetch(1)));
     assert_eq!(group.act_as(session(2, 1), DELETE_IF_EMPTY).0, Reply::Refused(Refusal::NotEmpty));
@@ -127,7 +122,7 @@ fn a_queue_is_not_empty_while_another_session_holds_a_message() {
 
 #[test]
 fn messages_for_an_offline_session_are_counted_as_discarded() {
-    let mut group = latest(QueueConfig { offline: Offline::DropAll, ..QueueConfig::default() });
+    let mut group = Group::with(QueueConfig { offline: Offline::DropAll, ..QueueConfig::default() });
     group.publish(3);
     restart(&mut group);
     let stats = group.machine.stats(QUEUE).unwrap();
@@ -139,7 +134,7 @@ fn a_queue_outlasts_a_slow_commit_that_publishes_to_it() {
     use queue::{Changes, Finish, TransactionHeader, TransactionStep};
 
     for is_commit in [true, false] {
-        let mut group = latest(QueueConfig { expires_ms: Some(600), ..QueueConfig::default() });
+        let mut group = Group::with(QueueConfig { expires_ms: Some(600), ..QueueConfig::default() });
         let Command::Enqueue(enqueue) = publish(&[QUEUE], 1) else { unreachable!() };
         let prepare = TransactionStep::Prepare(TransactionHeader::default(), Changes { enqueue, ..Changes::default() });
         group.entry(&[queue::Chunk { slots: 1, ..chunk(me(), vec![prepare.into()]) }]);

@@ -2,6 +2,7 @@
 #![allow(clippy::as_conversions, clippy::unwrap_used, reason = "tests with small numbers")]
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use queue::{At, ChunkResult, Command, Machine, NodePresence, Outcome, Producer, Reply, RestoreError};
 use types::{NodeId, Timestamp};
 
@@ -81,7 +82,7 @@ fn nodes_are_those_with_sessions_or_producers() {
 
 #[test]
 fn time_never_goes_back() {
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     for (index, proposed_at, expected) in [(1, 50, 50), (2, 40, 50), (3, 60, 60)] {
         machine.apply_entry(At { index, proposed_at: Timestamp(proposed_at) }, &[], &mut Outcome::default());
         assert_eq!(machine.time(), Timestamp(expected));
@@ -92,7 +93,7 @@ fn time_never_goes_back() {
 #[test]
 #[should_panic(expected = "entry 3 comes again")]
 fn an_entry_that_comes_again_stops_the_machine() {
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     for index in [3, 3] {
         machine.apply_entry(At { index, ..At::default() }, &[], &mut Outcome::default());
     }
@@ -177,9 +178,9 @@ fn what_is_no_snapshot_is_refused() {
     let header = |bytes: &'static [u8]| [(0, Bytes::from_static(bytes))];
     assert_eq!(Machine::restore(header(&[9])).unwrap_err(), RestoreError::UnknownVersion(9));
     assert!(matches!(Machine::restore(header(&[])), Err(RestoreError::Damaged { segment: 0, .. })));
-    let empty = Machine::new().snapshot();
-    assert_eq!(empty.len(), 1);
-    assert_eq!(Machine::restore(empty).unwrap().digest(), Machine::new().digest());
+    for empty in DataFormat::ALL.map(Machine::in_format) {
+        assert_eq!(Machine::restore(empty.snapshot()).unwrap().digest(), empty.digest());
+    }
 }
 
 #[test]

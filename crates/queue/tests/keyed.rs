@@ -177,10 +177,9 @@ fn an_evicting_lease_takes_held_messages_back_in_order_and_replaces_other_leases
     let index = group.publish(3);
     group.batch(me(), lease(9000));
     let (_, out) = group.batch(session(2, 1), lease(40));
-    assert_eq!(
-        (&out.deliveries[0].messages, out.cancelled[0].consumer),
-        (&vec![again(index, 0, 1), again(index, 1, 1)], consumer(1))
-    );
+    let interrupted = [0, 1].map(|slot| queue::Delivered { is_interrupted: true, ..again(index, slot, 0) });
+    assert_eq!(out.deliveries[0].messages, interrupted, "a takeover is no failure");
+    assert_eq!(out.cancelled[0].consumer, consumer(1));
     assert_eq!(group.run(lease(0).remove(1)), Reply::Refused(Refusal::NoSuchConsumer));
     group.machine = Machine::restore(group.machine.snapshot()).unwrap();
     group.act_as(session(2, 1), Command::CloseSession);

@@ -142,9 +142,8 @@ fn a_drop_takes_dead_letters_and_makes_none() {
 #[test]
 fn a_drop_leaves_the_other_messages_of_a_stream_at_their_offsets() {
     for dropped in 0..3 {
-        let mut group = Group { machine: Machine::new(), index: 0, now: 1000 };
+        let mut group = Group { machine: Machine::latest(), index: 0, now: 1000 };
         let config = QueueConfig::of_stream(Retention { age_ms: None, bytes: None, segment_bytes: 15 });
-        group.run(Command::AdoptStreamFormat);
         group.run(Command::CreateQueue { queue: QUEUE, config });
         let mut expected = [0, 2, 4].map(|offset| (offset, group.publish(2))).to_vec();
         let (_, lost) = expected.remove(dropped);

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use capabilities::DataFormat;
 use proptest::prelude::*;
 use queue::{
     Chunk, ChunkResult, Command, DeadLetterSource, Enqueue, Machine, Move, Outcome, Provenance, QueueConfig, Refusal,
@@ -30,7 +31,7 @@ mod transactions;
 use group::*;
 
 fn empty(now: u64) -> Group {
-    Group { machine: Machine::new(), index: 5000, now }
+    Group { machine: Machine::latest(), index: 5000, now }
 }
 
 fn restart(group: &mut Group) {
@@ -203,19 +204,17 @@ fn dead_letters_and_messages_of_links_reach_a_moved_queue_and_its_new_neighbour_
     let of_link = |enqueue, position| {
         Command::EnqueueOnce(enqueue, Box::new(Provenance { source: 9, tenant: 0, positions: vec![position] }))
     };
-    for (command, has_format_4) in [letter, of_link].into_iter().flat_map(|command| [(command, false), (command, true)])
-    {
+    let formats = |command| [DataFormat::V3, DataFormat::LATEST].map(|format| (command, format));
+    for (command, format) in [letter, of_link].into_iter().flat_map(formats) {
         let offer = |group: &mut Group, offers: &[(QueueId, u64)]| {
             for (queue, number) in offers {
                 let Command::Enqueue(enqueue) = publish(&[*queue], 1) else { unreachable!() };
                 group.entry(&[Chunk { slots: 1, ..chunk(me(), vec![command(enqueue, *number)]) }]);
             }
         };
-        let (mut from, mut to) = (Group::new(), empty(1000));
+        let (mut from, mut to) =
+            (Group::in_format(format), Group { machine: Machine::in_format(format), ..empty(1000) });
         to.run(Command::CreateQueue { queue: GONE, config: QueueConfig::default() });
-        if has_format_4 {
-            from.run(Command::AdoptFormat4);
-        }
         offer(&mut from, &[(QUEUE, 1)]);
         move_queue(&mut from, &mut to, 1, QUEUE);
         offer(&mut to, &[(GONE, 3), (QUEUE, 1), (QUEUE, 2), (QUEUE, 3), (QUEUE, 4), (QUEUE, 4), (GONE, 4)]);
@@ -230,12 +229,11 @@ fn dead_letters_and_messages_of_links_reach_a_moved_queue_and_its_new_neighbour_
 fn a_move_copies_no_rows_of_other_queues_once_those_from_before_format_4_are_settled() {
     let size = |group: &Group| group.machine.export(QUEUE).unwrap().encode(|_, _| None).unwrap().concat().len();
     for is_upgraded in [false, true] {
-        let mut group = Group::new();
-        group.run(if is_upgraded { Command::Tick } else { Command::AdoptFormat4 });
+        let mut group = Group::in_format(if is_upgraded { DataFormat::V3 } else { DataFormat::LATEST });
         for source in 100..600 {
             group.run(positions::letter(OTHER, QueueId(source), 1));
         }
-        group.run(Command::AdoptFormat4);
+        group.run(Command::AdoptFormat(DataFormat::LATEST));
         assert_eq!(size(&group) > 2000, is_upgraded);
         group.wait(300_000);
         assert!(size(&group) < 100);

@@ -16,12 +16,6 @@ mod group;
 
 use group::*;
 
-fn latest(config: QueueConfig) -> Group {
-    let mut group = Group::with(config);
-    group.run(Command::AdoptFormat(DataFormat::V5));
-    group
-}
-
 fn quorum() -> QueueConfig {
     QueueConfig { is_quorum: true, ..QueueConfig::default() }
 }
@@ -32,7 +26,7 @@ fn restart(group: &mut Group) {
 
 /// Publishes messages with these priorities, and returns the numbers of those that are then delivered.
 fn order(config: QueueConfig, priorities: &[Option<u8>]) -> Vec<u64> {
-    let mut group = latest(config);
+    let mut group = Group::with(config);
     let first = group.index + 1;
     for priority in priorities {
         let options = EnqueueOptions { priority: *priority, ..EnqueueOptions::default() };
@@ -61,7 +55,7 @@ fn a_program_with_only_one_of_them_keeps_its_priorities() {
 
 #[test]
 fn neither_an_upgrade_nor_a_policy_lets_a_message_overtake_priority_zero() {
-    let mut group = Group::with(QueueConfig::default());
+    let mut group = Group::in_format(DataFormat::V4);
     let options = EnqueueOptions { priority: Some(0), ..EnqueueOptions::default() };
     let runs = vec![EnqueueRun { queue: QUEUE, first_slot: 0, count: 1, options }];
     group.run(Command::Enqueue(Enqueue { sizes: vec![10], runs, ..Enqueue::default() }));
@@ -76,7 +70,7 @@ fn neither_an_upgrade_nor_a_policy_lets_a_message_overtake_priority_zero() {
 
 /// Returns how often the first of two messages is delivered before the second, up to ten times.
 fn deliveries_before_the_next(config: QueueConfig, failed: bool) -> u64 {
-    let mut group = latest(config);
+    let mut group = Group::with(config);
     group.publish(2);
     group.run(attach(1, prefetch(1)));
     let is_passed = |seq: &u64| {

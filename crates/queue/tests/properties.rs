@@ -1,5 +1,5 @@
 //! The machine under random work: against a naive model, against itself restored from a snapshot, and against what clients may
-//! rely on.
+//! rely on. It is in the latest data format unless a test names another.
 #![allow(clippy::as_conversions, clippy::unwrap_used, reason = "tests with small numbers")]
 
 use std::{
@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use proptest::prelude::*;
 use queue::{
     At, Chunk, ChunkReply, ChunkResult, Command, ConsumerInfo, ConsumerOptions, DeadLetterStats, DeadLetters, Delay,
@@ -23,13 +24,14 @@ mod model;
 mod plans;
 
 use model::{Effects, Model, delivered};
-use plans::{Numberer, plans};
+use plans::{ChunkPlan, Numberer, plans, plans_of_format_1};
 
 /// Indexes with gaps, as they are when a log also holds entries that are not the machine's.
-/// Time passes by 100 ms from entry to entry, but leaders' clocks differ.
+/// Time passes by 100 ms from entry to entry, but leaders' clocks differ. Every 13th entry follows an outage.
 fn at(place: usize) -> At {
     let index = 100 + 7 * place as u64;
-    At { index, proposed_at: Timestamp(1_000_000 + 100 * place as u64 - index % 3) }
+    let outages_ms = 1300 * (place as u64 / 13);
+    At { index, proposed_at: Timestamp(1_000_000 + 100 * place as u64 + outages_ms - index % 3) }
 }
 
 fn apply(machine: &mut Machine, place: usize, chunks: &[Chunk]) -> Outcome {
@@ -65,13 +67,14 @@ fn effects(out: &Outcome) -> Effects {
 
 fn expected_stats(queue: &model::Queue, machine: &QueueStats) -> QueueStats {
     let held = || queue.consumers.iter().flat_map(|consumer| &consumer.held);
+    let delayed = || queue.parked.iter().map(|parked| &parked.message).chain(&queue.withheld);
     QueueStats {
         ready: queue.ready.len() as u64,
         ready_bytes: queue.ready.iter().map(|message| u64::from(message.size)).sum(),
         unacked: held().count() as u64,
         unacked_bytes: held().map(|(_, message)| u64::from(message.size)).sum(),
-        delayed: queue.parked.len() as u64,
-        delayed_bytes: queue.parked.iter().map(|parked| u64::from(parked.message.size)).sum(),
+        delayed: delayed().count() as u64,
+        delayed_bytes: delayed().map(|message| u64::from(message.size)).sum(),
         consumers: queue.consumers.iter().filter(|consumer| consumer.attached).count() as u32,
         enqueued: queue.enqueued.len() as u64,
         settled: queue.settled,
@@ -81,6 +84,9 @@ fn expected_stats(queue: &model::Queue, machine: &QueueStats) -> QueueStats {
         dropped: queue.dropped,
         given_up: queue.given_up,
         rejected: queue.rejected,
+        duplicates: queue.duplicates,
+        offline: queue.offline,
+        deduplication_keys: queue.keys().len() as u64,
         dead_letters: DeadLetterStats {
             waiting: queue.letters.all().count() as u64,
             waiting_bytes: queue.letters.all().map(|message| u64::from(message.size)).sum(),
@@ -111,7 +117,7 @@ fn compare_state(machine: &Machine, model: &Model) {
     }
     assert_eq!(machine.sources().collect::<Vec<_>>(), model.sources.keys().copied().collect::<Vec<_>>());
     assert_eq!(machine.ended().collect::<BTreeSet<_>>(), model.ended);
-    let deadline = model.queues.values().filter_map(model::Queue::deadline).min();
+    let deadline = model.deadline();
     assert!(machine.next_deadline().is_none_or(|next| deadline.is_none_or(|deadline| next.0 <= deadline)));
     assert!(deadline.is_none() || machine.next_deadline().is_some());
     let references = model.references();
@@ -140,7 +146,7 @@ fn compare_reissue(machine: &Machine, model: &Model) {
     let told = out.deliveries.iter().filter(|delivery| delivery.messages.is_empty());
     let told: BTreeSet<_> = told.map(|delivery| (delivery.consumer, delivery.queue, delivery.first_seq)).collect();
     let consumers = model.queues.iter().flat_map(|(id, queue)| queue.consumers.iter().map(move |it| (*id, it)));
-    let ack_free = consumers.filter(|(_, it)| it.options.no_ack && it.key.number != ConsumerKey::GET);
+    let ack_free = consumers.clone().filter(|(_, it)| it.options.no_ack && it.key.number != ConsumerKey::GET);
     assert_eq!(told, ack_free.map(|(id, it)| (it.key, id, it.next_seq)).collect());
     let mut expected = Vec::new();
     for (id, queue) in &model.queues {
@@ -152,6 +158,9 @@ fn compare_reissue(machine: &Machine, model: &Model) {
     let told: Vec<_> = model.queues.iter().flat_map(|(id, queue)| queue.letters.told(*id)).collect();
     let effects = effects(&out);
     assert_eq!((effects.deliveries, effects.dead_letters), (expected, told));
+    let timeouts =
+        consumers.filter(|(_, it)| it.has_timed_out).map(|(id, it)| (it.key, id, it.options.timeout_ms.unwrap()));
+    assert_eq!(effects.cancelled, timeouts.collect());
 }
 
 /// A machine that comes from a snapshot must be as good as the one that it was taken of.
@@ -170,19 +179,36 @@ fn restored(machine: &Machine) -> Machine {
     restored
 }
 
+fn compare_with_model(format: DataFormat, plan: &[Vec<ChunkPlan>]) -> Result<(), TestCaseError> {
+    let (mut machine, mut model, mut numberer) = (Machine::in_format(format), Model::new(format), Numberer::default());
+    for (place, entry) in plan.iter().enumerate() {
+        let mut chunks = numberer.entry(entry);
+        let before = model.clone();
+        let mut expected = model.apply_entry(at(place), &chunks);
+        if model.has_made_work_due() {
+            // The machine may do that work in this entry, or leave it to the leader's tick. With the tick here, it is done.
+            chunks.push(system(vec![Command::Tick]));
+            model = before;
+            expected = model.apply_entry(at(place), &chunks);
+        }
+        prop_assert_eq!(effects(&apply(&mut machine, place, &chunks)), expected);
+        compare_state(&machine, &model);
+        compare_reissue(&machine, &model);
+    }
+    Ok(())
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_machine_agrees_with_the_naive_model(plan in plans(40)) {
-        let (mut machine, mut model, mut numberer) = (Machine::new(), Model::default(), Numberer::default());
-        for (place, entry) in plan.iter().enumerate() {
-            let chunks = numberer.entry(entry);
-            let out = apply(&mut machine, place, &chunks);
-            prop_assert_eq!(effects(&out), model.apply_entry(at(place), &chunks));
-            compare_state(&machine, &model);
-            compare_reissue(&machine, &model);
-        }
+        compare_with_model(DataFormat::LATEST, &plan)?;
+    }
+
+    #[test]
+    fn the_machine_agrees_with_the_naive_model_of_format_1(plan in plans_of_format_1(40)) {
+        compare_with_model(DataFormat::V1, &plan)?;
     }
 }
 
@@ -193,7 +219,7 @@ proptest! {
     fn a_snapshot_and_the_entries_after_it_equal_all_entries(plan in plans(30)) {
         let mut numberer = Numberer::default();
         let entries: Vec<_> = plan.iter().map(|entry| numberer.entry(entry)).collect();
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         let mut outcomes = Vec::new();
         let mut starts = vec![restored(&machine)];
         for (place, chunks) in entries.iter().enumerate() {
@@ -213,7 +239,7 @@ proptest! {
 
     #[test]
     fn a_clone_keeps_the_state_that_it_was_taken_of(plan in plans(30)) {
-        let (mut machine, mut numberer) = (Machine::new(), Numberer::default());
+        let (mut machine, mut numberer) = (Machine::latest(), Numberer::default());
         let mut clones = Vec::new();
         for (place, entry) in plan.iter().enumerate() {
             clones.push((machine.clone(), machine.digest()));
@@ -230,7 +256,7 @@ proptest! {
         plan in plans(20),
         damages in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>(), any::<bool>()), 30),
     ) {
-        let (mut machine, mut numberer) = (Machine::new(), Numberer::default());
+        let (mut machine, mut numberer) = (Machine::latest(), Numberer::default());
         for (place, entry) in plan.iter().enumerate() {
             apply(&mut machine, place, &numberer.entry(entry));
         }
@@ -256,10 +282,10 @@ proptest! {
 
     #[test]
     fn after_all_sessions_close_what_is_left_comes_in_publishing_order(plan in plans(40)) {
-        let (mut machine, mut model, mut numberer) = (Machine::new(), Model::default(), Numberer::default());
+        let (mut machine, mut model, mut numberer) = (Machine::latest(), Model::new(DataFormat::LATEST), Numberer::default());
         for (place, entry) in plan.iter().enumerate() {
             let mut chunks = numberer.entry(entry);
-            without_delays(&mut chunks);
+            in_publishing_order(&mut chunks);
             apply(&mut machine, place, &chunks);
             model.apply_entry(at(place), &chunks);
         }
@@ -288,7 +314,7 @@ proptest! {
 
     #[test]
     fn a_single_consumer_gets_new_messages_in_publishing_order(plan in plans(40)) {
-        let (mut machine, mut model, mut numberer) = (Machine::new(), Model::default(), Numberer::default());
+        let (mut machine, mut model, mut numberer) = (Machine::latest(), Model::new(DataFormat::LATEST), Numberer::default());
         let mut new = Vec::new();
         for (place, entry) in plan.iter().enumerate() {
             // Only publishes: the one consumer is ours.
@@ -318,7 +344,7 @@ proptest! {
 
     #[test]
     fn a_retried_chunk_is_applied_once(plan in plans(30)) {
-        let (mut once, mut retried, mut numberer) = (Machine::new(), Machine::new(), Numberer::default());
+        let (mut once, mut retried, mut numberer) = (Machine::latest(), Machine::latest(), Numberer::default());
         for (place, entry) in plan.iter().enumerate() {
             let mut chunks = numberer.entry(entry);
             // Time passes between a chunk and its retry.
@@ -341,9 +367,12 @@ proptest! {
     }
 }
 
-/// Messages come in when they are published.
-fn without_delays(chunks: &mut [Chunk]) {
+/// Messages come in when they are published, none goes to the tail later, and no pause holds them back.
+fn in_publishing_order(chunks: &mut [Chunk]) {
     for command in chunks.iter_mut().flat_map(|chunk| &mut chunk.commands) {
+        if let Command::CreateQueue { config, .. } | Command::ConfigureQueue { config, .. } = command {
+            (config.is_quorum, config.is_paused) = (false, false);
+        }
         if let Command::Enqueue(enqueue) = command {
             enqueue.runs.iter_mut().for_each(|run| run.options.delay = Delay::None);
         }
@@ -392,7 +421,7 @@ fn random_bytes_are_never_a_snapshot_that_panics() {
 
 #[test]
 fn the_answer_to_a_get_names_the_pseudo_consumer_that_holds_the_message() {
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     let queue = QueueId(1);
     let create = Command::CreateQueue { queue, config: QueueConfig::default() };
     let runs = vec![queue::EnqueueRun { queue, first_slot: 0, count: 1, ..Default::default() }];

@@ -1,6 +1,7 @@
 //! The switch of a group to data format 3. A group that never switches is the reference for one that does.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use capabilities::DataFormat;
 use proptest::{collection::vec, option, prelude::*, sample::select, test_runner::RngSeed};
 use queue::{
     Chunk, ChunkResult, Command, ConsumerOptions, Enqueue, EnqueueRun, Machine, Mark, QueueConfig, Refusal, Reply,
@@ -41,7 +42,7 @@ fn attach_to_group(stream: QueueId, number: u32, text: &str) -> Command {
 }
 
 fn group_with(retention: Retention) -> Group {
-    let mut group = Group { machine: Machine::new(), index: 0, now: 1000 };
+    let mut group = Group { machine: Machine::in_format(DataFormat::V2), index: 0, now: 1000 };
     group.run(Command::CreateQueue { queue: QUEUE, config: QueueConfig::default() });
     group.run(Command::CreateQueue { queue: STREAMS[0], config: QueueConfig::of_stream(retention) });
     group

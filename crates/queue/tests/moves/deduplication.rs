@@ -49,7 +49,7 @@ fn a_rejected_message_leaves_no_key() {
     assert_eq!([1, 2, 2, 1].map(|key| is_duplicate(&mut group, key)), [false, false, false, true]);
 }
 
-/// Turns deduplication on, gives each record a key, and makes the returns of every second entry refusals.
+/// Turns deduplication on, gives each record a key that nobody clears, and makes the returns of every second entry refusals.
 fn with_keys(command: &mut Command, index: u64) {
     match command {
         Command::CreateQueue { config, .. } | Command::ConfigureQueue { config, .. } => {
@@ -66,6 +66,7 @@ fn with_keys(command: &mut Command, index: u64) {
                 }
             }
         }
+        Command::ForgetKeys { .. } => *command = Command::Tick,
         &mut Command::Return { queue, number, ref ranges, failed } if index.is_multiple_of(2) => {
             *command = Command::Decline { queue, number, ranges: ranges.clone(), failed };
         }

@@ -195,7 +195,6 @@ fn the_age_of_the_oldest_message_is_at_most_a_second_or_a_32nd_too_high() {
 #[test]
 fn a_queue_that_never_runs_empty_keeps_no_times_of_messages_that_have_left() {
     let mut group = Rig::new(QueueConfig { max_length: Some(1), ..QueueConfig::default() }).group;
-    group.run(Command::AdoptFormat(capabilities::DataFormat::V5));
     let mut sizes = Vec::new();
     for _ in 0..20 {
         group.now += 20_000;

@@ -37,7 +37,6 @@ fn declined_messages_count_against_the_length_limit() {
 #[test]
 fn a_restarted_leader_repeats_a_timeout_until_the_session_has_heard() {
     let mut group = Group::new();
-    group.run(Command::AdoptFormat4);
     group.publish(1);
     group.run(attach(1, ConsumerOptions { timeout_ms: Some(10), ..prefetch(1) }));
     group.wait(5000);

@@ -47,7 +47,6 @@ impl World {
     }
 
     fn create(&mut self) {
-        self.source.run(Command::AdoptFormat4);
         self.source.run(Command::CreateQueue { queue: self.queue, config: self.config.clone() });
     }
 
@@ -66,7 +65,7 @@ impl World {
                 self.source = to;
             }
             Event::RecoveryFromLagging | Event::RecoveryFromNothing => {
-                self.source.machine = if event == Event::RecoveryFromLagging { source } else { Machine::new() };
+                self.source.machine = if event == Event::RecoveryFromLagging { source } else { Machine::latest() };
                 self.create();
                 self.source.run(restart(&[queue]));
             }

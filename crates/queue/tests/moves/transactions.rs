@@ -189,7 +189,6 @@ fn a_group_that_has_carried_out_a_commit_answers_for_one_that_has_lost_the_decis
 fn the_successor_of_a_single_active_consumer_waits_until_its_inputs_are_released() {
     for (is_commit, first_slot) in [(true, 1), (false, 0)] {
         let mut group = Group::with(QueueConfig { single_active_consumer: true, ..QueueConfig::default() });
-        group.run(Command::AdoptFormat(capabilities::DataFormat::V5));
         group.publish(2);
         group.run(attach(1, prefetch(1)));
         group.act_as(session(2, 1), attach(1, prefetch(1)));

@@ -1,5 +1,6 @@
 //! A machine with short ways to give it one command at a time. All invariants are checked after each entry.
 
+use capabilities::DataFormat;
 use queue::{
     At, Chunk, ChunkResult, Command, ConsumerOptions, Delivered, Delivery, Enqueue, EnqueueRun, Machine, Outcome,
     Producer, QueueConfig, Reply,
@@ -62,8 +63,13 @@ pub struct Group {
 }
 
 impl Group {
+    /// One in the latest data format.
     pub fn new() -> Self {
-        let mut group = Group { machine: Machine::new(), index: 0, now: 1000 };
+        Group::in_format(DataFormat::LATEST)
+    }
+
+    pub fn in_format(format: DataFormat) -> Self {
+        let mut group = Group { machine: Machine::in_format(format), index: 0, now: 1000 };
         for queue in [QUEUE, OTHER] {
             group.run(Command::CreateQueue { queue, config: QueueConfig::default() });
         }

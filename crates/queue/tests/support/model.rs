@@ -1,5 +1,9 @@
 //! A naive model of the machine: lists, searched from the front, and nothing shared with it but the words of its contract.
+//!
+//! It knows two sets of rules: those of the latest data format, as the manual has them, and those of format 1.
 
+#[path = "model/keys.rs"]
+mod keys;
 #[path = "model/letters.rs"]
 mod letters;
 #[path = "model/queue.rs"]
@@ -7,21 +11,41 @@ mod one_queue;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use capabilities::DataFormat;
 use letters::{Letters, Told};
 pub use one_queue::Queue;
 use one_queue::{Consumer, Message};
 use queue::{
     At, CancelReason, Cancelled, Chunk, ChunkReply, ChunkResult, Command, ConsumerOptions, DeathReason, Delivered,
-    EndReason, Enqueue, Got, Peeked, Refusal, Reply, SlotRange,
+    EndReason, Enqueue, Got, Peeked, QueueConfig, Refusal, Reply, SlotRange,
 };
 use types::{ConsumerKey, MessageRef, NodeId, QueueId, SessionId};
+
+/// Stands for the reason of a cancellation that is neither a timeout nor the end of its queue.
+const CONTESTED: u64 = u64::MAX;
 
 /// Fenced boot; current boot and last chunk.
 pub type Producer = (Option<u64>, Option<(u64, u64)>);
 
+/// What holds for all queues while a command is applied.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Moment {
+    /// Unset for the rules of format 1.
+    pub is_latest: bool,
+    pub now: u64,
+    /// When lifetimes begin: later than now while clocks disagree.
+    pub lives_from: u64,
+    pub is_node_loss: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Model {
+    pub is_latest: bool,
     pub now: u64,
+    lives_from: u64,
+    is_node_loss: bool,
+    /// The time since the entry before, until it is given back as an outage.
+    gap: u64,
     pub ended: BTreeSet<QueueId>,
     /// Greatest number, and those up to there that were refused.
     pub sources: BTreeMap<QueueId, (u64, BTreeSet<u64>)>,
@@ -43,10 +67,50 @@ pub struct Effects {
 }
 
 impl Model {
+    pub fn new(format: DataFormat) -> Self {
+        assert!([DataFormat::V1, DataFormat::V5].contains(&format), "the model lacks the rules of format {format}");
+        Model { is_latest: format != DataFormat::V1, ..Model::default() }
+    }
+
+    fn moment(&self) -> Moment {
+        Moment {
+            is_latest: self.is_latest,
+            now: self.now,
+            lives_from: self.lives_from,
+            is_node_loss: self.is_node_loss,
+        }
+    }
+
+    pub fn deadline(&self) -> Option<u64> {
+        self.queues.values().filter_map(Queue::deadline).min()
+    }
+
+    /// Whether a command of the last entry has made something due at once, such as the end of a queue that has forwarded its
+    /// last dead letter.
+    pub fn has_made_work_due(&self) -> bool {
+        self.queues
+            .values()
+            .any(|queue| queue.visited_at == self.now && queue.deadline().is_some_and(|due| due <= self.now))
+    }
+
+    /// Unused queues get back the time since the last entry.
+    fn resume(&mut self) {
+        let gap = std::mem::take(&mut self.gap);
+        for queue in self.queues.values_mut().filter(|queue| queue.attached() == 0 && queue.used_at < self.now) {
+            queue.used_at = self.now.min(queue.used_at + gap);
+        }
+    }
+
     pub fn apply_entry(&mut self, at: At, chunks: &[Chunk]) -> Effects {
         let index = at.index;
-        self.now = self.now.max(at.proposed_at.0);
-        self.queues.values_mut().for_each(|queue| queue.now = self.now);
+        let before = self.now;
+        self.now = before.max(at.proposed_at.0);
+        self.gap = self.now - before;
+        // The tick for that deadline should have come long ago.
+        if self.is_latest && self.deadline().is_some_and(|due| before < due && due + 1000 < self.now) {
+            self.resume();
+        }
+        self.lives_from = self.now;
         let mut effects = Effects::default();
         let mut base = 0;
         for chunk in chunks {
@@ -57,11 +121,14 @@ impl Model {
                 Some(refused) => refused,
                 None => {
                     let mut replies = Vec::new();
+                    self.is_node_loss = false;
                     for command in &chunk.commands {
+                        let moment = self.moment();
+                        self.queues.values_mut().for_each(|queue| queue.moment = moment);
                         replies.push(self.apply(index, base, chunk, command, &mut effects));
-                        self.end_queues(&mut effects);
                         let now = self.now;
                         self.queues.iter_mut().for_each(|(id, queue)| queue.bound(*id, now, &mut effects));
+                        self.end_queues(&mut effects);
                     }
                     ChunkResult::Applied(replies)
                 }
@@ -71,6 +138,7 @@ impl Model {
             effects.replies.push(ChunkReply { producer, seq, session, result });
         }
         for (id, queue) in &mut self.queues {
+            queue.moment.now = self.now;
             queue.serve(*id, &mut effects);
             queue.sort();
             let before = queue.letters.told_up_to;
@@ -89,14 +157,7 @@ impl Model {
     pub fn references(&self) -> BTreeMap<u64, u64> {
         let mut references = BTreeMap::new();
         for queue in self.queues.values() {
-            let held = queue.consumers.iter().flat_map(|consumer| consumer.held.iter().map(|(_, message)| message));
-            for message in queue
-                .ready
-                .iter()
-                .chain(held)
-                .chain(queue.letters.all())
-                .chain(queue.parked.iter().map(|parked| &parked.message))
-            {
+            for message in queue.messages().chain(queue.letters.all()) {
                 *references.entry(message.reference.index).or_insert(0) += 1;
             }
         }
@@ -115,6 +176,7 @@ impl Model {
     }
 
     fn end_queues(&mut self, effects: &mut Effects) {
+        self.queues.values_mut().for_each(Queue::postpone_end);
         let ended: Vec<_> = self.queues.iter().filter_map(|(id, queue)| Some((*id, queue.end?))).collect();
         for (id, reason) in ended {
             self.remove(id, effects);
@@ -153,15 +215,19 @@ impl Model {
     fn apply(&mut self, index: u64, base: u32, chunk: &Chunk, command: &Command, effects: &mut Effects) -> Reply {
         match command {
             Command::CreateQueue { queue, config } => {
-                let new = || Queue { config: config.clone(), used_at: self.now, now: self.now, ..Queue::default() };
+                let new = Queue::new(config.clone(), self.moment());
                 if !self.ended.contains(queue) {
-                    self.queues.entry(*queue).or_insert_with(new);
+                    self.queues.entry(*queue).or_insert(new);
                 }
-                self.done_if_there(*queue, effects, |_, _| ())
+                self.done_if_there(*queue, effects, |_| ())
             }
-            Command::ConfigureQueue { queue, config } => self.done_if_there(*queue, effects, |queue, now| {
+            Command::ConfigureQueue { queue, config } => self.done_if_there(*queue, effects, |queue| {
                 if queue.config.expires_ms != config.expires_ms {
-                    queue.used_at = now;
+                    queue.used_at = queue.moment.lives_from;
+                }
+                let mode = |config: &QueueConfig| config.deduplication.as_ref().map(std::mem::discriminant);
+                if mode(&queue.config) != mode(config) {
+                    queue.forget_keys();
                 }
                 queue.config = config.clone();
                 if config.dead_letter.is_none() {
@@ -169,7 +235,7 @@ impl Model {
                 }
             }),
             Command::Touch { queue } => {
-                self.done_if_there(*queue, effects, |queue, now| queue.used_at = now);
+                self.done_if_there(*queue, effects, |queue| queue.used_at = queue.moment.lives_from);
                 Reply::Done
             }
             Command::Tick => {
@@ -183,7 +249,9 @@ impl Model {
                 self.sources.retain(|queue, _| !queues.contains(queue));
                 Reply::Done
             }
-            Command::DeleteQueue { queue, if_unused, if_empty } => self.delete(*queue, *if_unused, *if_empty, effects),
+            Command::DeleteQueue { queue, if_unused, if_empty } => {
+                self.delete(*queue, chunk.session, *if_unused, *if_empty, effects)
+            }
             Command::Enqueue(enqueue) => self.enqueue(index, base, chunk, enqueue, effects),
             Command::Attach { queue, number, options } => {
                 self.attach(*queue, chunk.consumer(*number), *options, effects)
@@ -219,13 +287,9 @@ impl Model {
                 Reply::Done
             }
             Command::Get { queue, no_ack } => self.get(*queue, chunk.session, *no_ack, effects),
-            Command::Purge { queue } => self.looking_at(*queue, effects, |queue, _| {
-                let messages = queue.ready.len() as u64;
-                queue.ready.clear();
-                queue.letters.clear();
-                queue.purged += messages;
-                Reply::Purged { messages }
-            }),
+            Command::Purge { queue } => {
+                self.looking_at(*queue, effects, |queue, _| Reply::Purged { messages: queue.purge() })
+            }
             Command::Inspect { queue } => self.looking_at(*queue, effects, |queue, _| Reply::Depth {
                 messages: queue.ready.len() as u64,
                 consumers: queue.attached() as u32,
@@ -276,26 +340,51 @@ impl Model {
             Command::Keyed { .. } | Command::Lease { .. } | Command::RevokeLease { .. } => {
                 unreachable!("tests/keyed.rs tests these")
             }
-            Command::Withhold { .. }
-            | Command::WithholdEntries { .. }
-            | Command::ReleaseWithheld { .. }
-            | Command::DropLost { .. }
-            | Command::Restart(_)
-            | Command::AdoptFormat4
-            | Command::AdoptFormat(_)
-            | Command::Resume
-            | Command::DoubtClock { .. }
-            | Command::ForgetKeys { .. }
-            | Command::NodeLoss => {
-                unreachable!("tests/lost.rs tests these")
+            Command::Withhold { queue, number, ranges } => {
+                if let Some(queue) = self.at(*queue, effects) {
+                    let messages = queue.take(chunk.consumer(*number), ranges);
+                    queue.withheld.extend(messages);
+                }
+                Reply::Done
             }
+            Command::ReleaseWithheld { queue, entries } => {
+                if let Some(there) = self.at(*queue, effects) {
+                    there.release(*queue, entries, effects);
+                }
+                Reply::Done
+            }
+            Command::ForgetKeys { queue } => {
+                self.done_if_there(*queue, effects, Queue::forget_keys);
+                Reply::Done
+            }
+            Command::Evict { queue } => {
+                let consumers = self.at(*queue, effects).into_iter().flat_map(|queue| &queue.consumers);
+                let others =
+                    consumers.filter(|it| it.attached && it.options.exclusive && it.key.session != chunk.session);
+                effects.cancelled.extend(others.map(|consumer| (consumer.key, *queue, CONTESTED)));
+                Reply::Done
+            }
+            Command::NodeLoss => {
+                self.is_node_loss = true;
+                Reply::Done
+            }
+            Command::Resume => {
+                self.resume();
+                Reply::Done
+            }
+            Command::DoubtClock { latest } => {
+                self.lives_from = self.now.max(latest.0);
+                Reply::Done
+            }
+            Command::WithholdEntries { .. } | Command::DropLost { .. } => unreachable!("tests/lost.rs tests these"),
+            Command::AdoptFormat4 | Command::AdoptFormat(_) => unreachable!("the model keeps its format"),
             Command::AttachSelective { .. }
             | Command::Label { .. }
             | Command::Find { .. }
             | Command::Take { .. }
             | Command::Transaction(_)
-            | Command::Decline { .. }
-            | Command::Evict { .. } => {
+            | Command::Restart(_)
+            | Command::Decline { .. } => {
                 unreachable!("tests/moves/ tests these")
             }
             Command::Locate { .. } | Command::EnqueueOnce(..) => unreachable!("tests/receipts.rs tests these"),
@@ -322,11 +411,10 @@ impl Model {
         }
     }
 
-    fn done_if_there(&mut self, id: QueueId, effects: &mut Effects, change: impl FnOnce(&mut Queue, u64)) -> Reply {
-        let now = self.now;
+    fn done_if_there(&mut self, id: QueueId, effects: &mut Effects, change: impl FnOnce(&mut Queue)) -> Reply {
         match self.at(id, effects) {
             Some(queue) => {
-                change(queue, now);
+                change(queue);
                 Reply::Done
             }
             None => Reply::Refused(Refusal::NoSuchQueue),
@@ -345,12 +433,12 @@ impl Model {
         look(queue, effects)
     }
 
-    fn delete(&mut self, id: QueueId, if_unused: bool, if_empty: bool, effects: &mut Effects) -> Reply {
+    fn delete(&mut self, id: QueueId, by: SessionId, if_unused: bool, if_empty: bool, effects: &mut Effects) -> Reply {
         let reply = self.looking_at(id, effects, |queue, _| {
             if if_unused && queue.attached() > 0 {
                 return Reply::Refused(Refusal::InUse);
             }
-            if if_empty && !(queue.ready.is_empty() && queue.parked.is_empty()) {
+            if if_empty && !queue.is_empty_for(by) {
                 return Reply::Refused(Refusal::NotEmpty);
             }
             Reply::Deleted { messages: queue.ready.len() as u64 }
@@ -403,8 +491,7 @@ impl Model {
                     missing.extend(part);
                     continue;
                 };
-                let refused =
-                    queue.enqueue(run.queue, part.into_iter().map(message).collect(), &run.options, now, effects);
+                let refused = queue.enqueue(run.queue, part.into_iter().map(message).collect(), &run.options, effects);
                 queue.bound(run.queue, now, effects);
                 rejected.extend(refused.into_iter().map(|message| message.slot - base));
             }
@@ -441,9 +528,10 @@ impl Model {
     }
 
     fn detach(&mut self, id: QueueId, key: ConsumerKey, effects: &mut Effects) -> Reply {
-        let now = self.now;
         let Some(queue) = self.at(id, effects) else { return Reply::Detached { consumers: 0, queue_ended: false } };
-        queue.detach(key, now);
+        queue.detach(key);
+        queue.find(key).into_iter().for_each(|consumer| consumer.has_timed_out = false);
+        queue.postpone_end();
         Reply::Detached { consumers: queue.attached() as u32, queue_ended: queue.end.is_some() }
     }
 
@@ -457,6 +545,7 @@ impl Model {
                     queue.close(session, now);
                     queue.bound(id, now, effects);
                 }
+                self.end_queues(effects);
             }
         }
     }
@@ -467,8 +556,8 @@ impl Model {
             if queue.config.single_active_consumer {
                 return Reply::Refused(Refusal::SingleActiveConsumer);
             }
-            queue.used_at = now;
-            if queue.ready.is_empty() {
+            queue.used_at = queue.moment.lives_from;
+            if queue.ready.is_empty() || queue.config.is_paused {
                 return Reply::Empty;
             }
             let message = queue.ready.remove(0);
@@ -513,17 +602,18 @@ fn ranges_of(slots: &BTreeSet<u32>) -> Vec<SlotRange> {
 /// What is compared of a cancelled consumer.
 pub fn cancelled(cancelled: &Cancelled) -> (ConsumerKey, QueueId, u64) {
     let after_ms = match cancelled.reason {
-        queue::CancelReason::TakenOver | queue::CancelReason::Contested | queue::CancelReason::Disconnected => {
+        queue::CancelReason::TakenOver | queue::CancelReason::Disconnected => {
             unreachable!("tests/keyed.rs tests this")
         }
         queue::CancelReason::SessionLost { .. } => unreachable!("no machine gives this reason"),
         CancelReason::QueueGone => 0,
+        CancelReason::Contested => CONTESTED,
         CancelReason::Timeout { after_ms } => after_ms,
     };
     (cancelled.consumer, cancelled.queue, after_ms)
 }
 
 pub fn delivered(message: &Message) -> Delivered {
-    let Message { reference, size, redelivered, delivery_count, .. } = *message;
-    Delivered { message: reference, size, redelivered, delivery_count, is_interrupted: false }
+    let Message { reference, size, redelivered, delivery_count, is_interrupted, .. } = *message;
+    Delivered { message: reference, size, redelivered, delivery_count, is_interrupted }
 }

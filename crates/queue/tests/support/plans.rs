@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use proptest::{collection::vec, prelude::*};
 use queue::{
-    Chunk, Command, ConsumerOptions, DeadLetterSource, DeadLetterStrategy, Delay, DelayedRetry, Enqueue,
-    EnqueueOptions, EnqueueRun, Overflow, Producer, QueueConfig, RetryKind,
+    Chunk, Command, ConsumerOptions, DeadLetterSource, DeadLetterStrategy, Deduplication, DeduplicationKey, Delay,
+    DelayedRetry, Enqueue, EnqueueOptions, EnqueueRun, Offline, Overflow, Producer, QueueConfig, RetryKind,
 };
 use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
+
+const ALL: SeqRange = SeqRange { first: 0, last: u64::MAX };
 
 /// What a chunk will be.
 #[derive(Clone, Debug)]
@@ -38,8 +40,23 @@ enum Numbering {
 #[derive(Clone, Debug)]
 enum Step {
     Command(Command),
+    /// Commands that rarely meet by chance.
+    Several(Vec<Command>),
+    /// Queue, consumer and delivery, and whether the chunk has the new record.
+    Replace(QueueId, u32, u64, bool),
+    /// Releases the withheld messages of the entries whose indexes are multiples of this number.
+    Release(QueueId, usize),
     /// Queue, how far into the message batch, how many: with the sizes of the batch.
     Publish(Vec<u32>, Vec<(u64, u32, u32, EnqueueOptions)>, Option<DeadLetterSource>),
+}
+
+/// What a plan may use.
+#[derive(Clone, Copy, Debug)]
+struct Means {
+    /// Set for the commands and settings that data format 1 lacks.
+    is_latest: bool,
+    /// Set for deduplication. A key belongs to a record, so these plans give no record to a queue twice.
+    has_keys: bool,
 }
 
 /// Numbers chunks as nodes would.
@@ -71,16 +88,24 @@ impl Numberer {
             }
         };
         let mut slots = 0;
-        let commands = plan.steps.iter().map(|step| step.command(&mut slots)).collect();
+        let commands = plan.steps.iter().flat_map(|step| step.commands(&mut slots)).collect();
         let session = SessionId { node: NodeId(plan.node), serial: plan.serial };
         Chunk { producer: Producer { node: NodeId(node), boot }, seq, session, commands, slots, epoch: 0 }
     }
 }
 
 impl Step {
-    fn command(&self, slots: &mut u32) -> Command {
-        match self {
+    fn commands(&self, slots: &mut u32) -> Vec<Command> {
+        let command = match self {
             Step::Command(command) => command.clone(),
+            Step::Several(commands) => return commands.clone(),
+            &Step::Replace(queue, number, seq, has_record) => {
+                let slot = if has_record { std::mem::replace(slots, *slots + 1) } else { 1000 };
+                Command::Replace { queue, number, seq, slot, added_bytes: 0 }
+            }
+            &Step::Release(queue, step) => {
+                Command::ReleaseWithheld { queue, entries: (0..400).step_by(step).collect() }
+            }
             Step::Publish(sizes, runs, source) => {
                 let first_slot = *slots;
                 *slots += sizes.len() as u32;
@@ -97,16 +122,27 @@ impl Step {
                     source: source.clone(),
                 })
             }
-        }
+        };
+        vec![command]
     }
 }
 
 /// Entries that make the queues 1 to 3 and then do anything. Queue 4 is never there at first.
 pub fn plans(entries_max: usize) -> impl Strategy<Value = Vec<Vec<ChunkPlan>>> {
+    let of = |has_keys| plans_with(Means { is_latest: true, has_keys }, entries_max);
+    prop_oneof![2 => of(false), 1 => of(true)]
+}
+
+/// The same without the settings and most commands that data format 1 lacks.
+pub fn plans_of_format_1(entries_max: usize) -> impl Strategy<Value = Vec<Vec<ChunkPlan>>> {
+    plans_with(Means { is_latest: false, has_keys: false }, entries_max)
+}
+
+fn plans_with(means: Means, entries_max: usize) -> impl Strategy<Value = Vec<Vec<ChunkPlan>>> {
     let plain = Just([QueueConfig::default(), QueueConfig::default(), QueueConfig::default()]);
     // Boxed, since the unoptimised code copies the value trees often enough to overflow the stack of a test.
-    let configs = prop_oneof![1 => plain, 3 => [(); 3].map(|()| config().boxed())];
-    (configs, vec(vec(chunk().boxed(), 1..4), 1..entries_max)).prop_map(move |(configs, mut entries)| {
+    let configs = prop_oneof![1 => plain, 3 => [(); 3].map(|()| config(means).boxed())];
+    (configs, vec(vec(chunk(means).boxed(), 1..4), 1..entries_max)).prop_map(move |(configs, mut entries)| {
         let create = (1..).zip(configs).map(|(queue, config)| Step::Command(create_queue(queue, config))).collect();
         let first = ChunkPlan { node: 1, serial: 1, numbering: Numbering::System, steps: create };
         entries.insert(0, vec![first]);
@@ -119,7 +155,23 @@ fn create_queue(queue: u64, config: QueueConfig) -> Command {
 }
 
 /// Settings, each of them rarely there.
-fn config() -> impl Strategy<Value = QueueConfig> {
+fn config(means: Means) -> BoxedStrategy<QueueConfig> {
+    if !means.is_latest {
+        return config_of_format_1().boxed();
+    }
+    let window = (prop::option::weighted(0.7, 1..5_u64), prop::option::of(50..1500_u64));
+    let deduplication = prop::option::weighted(0.8, window.prop_map(|(keys, ttl_ms)| Deduplication::new(keys, ttl_ms)));
+    let offline = prop_oneof![10 => Just(Offline::Keep), 1 => Just(Offline::DropQos0), 1 => Just(Offline::DropAll)];
+    let flags = (prop::bool::weighted(0.4), prop::bool::weighted(0.4), prop::bool::weighted(0.1));
+    (config_of_format_1().boxed(), deduplication, offline, flags)
+        .prop_map(move |(config, deduplication, offline, (is_quorum, is_priority_by_policy, is_paused))| {
+            let deduplication = deduplication.filter(|_| means.has_keys);
+            QueueConfig { is_quorum, is_priority_by_policy, is_paused, deduplication, offline, ..config }
+        })
+        .boxed()
+}
+
+fn config_of_format_1() -> impl Strategy<Value = QueueConfig> {
     let expires_ms = prop::option::weighted(0.1, 100..600_u64);
     let message_ttl_ms = prop::option::weighted(0.2, prop_oneof![1 => Just(0), 6 => 50..500_u64]);
     let max_priority = prop::option::weighted(0.2, 0..5_u8);
@@ -146,21 +198,18 @@ fn config() -> impl Strategy<Value = QueueConfig> {
             single_active_consumer,
             message_ttl_ms,
             max_priority,
-            is_priority_by_policy: false,
-            is_quorum: false,
             max_length,
             max_length_bytes,
             overflow,
             dead_letter,
             delivery_limit,
             delayed_retry,
-            deduplication: None,
             ..QueueConfig::default()
         }
     })
 }
 
-fn chunk() -> impl Strategy<Value = ChunkPlan> {
+fn chunk(means: Means) -> impl Strategy<Value = ChunkPlan> {
     let numbering = prop_oneof![
         12 => Just(Numbering::Next),
         2 => Just(Numbering::System),
@@ -169,7 +218,7 @@ fn chunk() -> impl Strategy<Value = ChunkPlan> {
         1 => Just(Numbering::Old),
         1 => Just(Numbering::Reborn),
     ];
-    (1..3_u64, 1..4_u64, numbering, vec(step(), 0..5)).prop_map(|(node, serial, numbering, steps)| ChunkPlan {
+    (1..3_u64, 1..4_u64, numbering, vec(step(means), 0..5)).prop_map(|(node, serial, numbering, steps)| ChunkPlan {
         node,
         serial,
         numbering,
@@ -177,23 +226,68 @@ fn chunk() -> impl Strategy<Value = ChunkPlan> {
     })
 }
 
-fn step() -> impl Strategy<Value = Step> {
-    prop_oneof![5 => publish(), 14 => command().prop_map(Step::Command)]
+fn step(means: Means) -> impl Strategy<Value = Step> {
+    let replace = (queue(), number(), 0..6_u64, prop::bool::weighted(0.8))
+        .prop_map(|(queue, number, seq, has_record)| Step::Replace(QueueId(queue), number, seq, has_record));
+    prop_oneof![
+        10 => publish(means),
+        27 => command(means).prop_map(Step::Command),
+        1 => replace,
+        1 => returns(),
+        6 * u32::from(means.is_latest) => later_step(),
+    ]
 }
 
-fn publish() -> impl Strategy<Value = Step> {
+/// A consumer gives all its messages back several times. Each look at the queue has them delivered again.
+fn returns() -> impl Strategy<Value = Step> {
+    (queue().prop_map(QueueId), options(), any::<bool>(), 1..6_usize).prop_map(|(queue, options, failed, times)| {
+        let once = [Command::Inspect { queue }, Command::Return { queue, number: 1, ranges: vec![ALL], failed }];
+        let attach = Command::Attach { queue, number: 1, options };
+        Step::Several([attach].into_iter().chain(std::iter::repeat_n(once, times).flatten()).collect())
+    })
+}
+
+/// What only later formats than the first have.
+fn later_step() -> impl Strategy<Value = Step> {
+    let queue = || queue().prop_map(QueueId);
+    let ranges = prop_oneof![ranges(), Just(vec![ALL])];
+    let command = prop_oneof![
+        1 => Just(Command::NodeLoss),
+        2 => Just(Command::Resume),
+        2 => (1_000_000..1_008_000_u64).prop_map(|latest| Command::DoubtClock { latest: Timestamp(latest) }),
+        1 => queue().prop_map(|queue| Command::ForgetKeys { queue }),
+        1 => queue().prop_map(|queue| Command::Evict { queue }),
+        3 => (queue(), number(), ranges).prop_map(|(queue, number, ranges)| Command::Withhold { queue, number, ranges }),
+    ];
+    let end = prop_oneof![Just(Command::CloseSession), node_down()];
+    prop_oneof![
+        5 => command.prop_map(Step::Command),
+        1 => end.prop_map(|end| Step::Several(vec![Command::NodeLoss, end])),
+        1 => (queue(), 1..3_usize).prop_map(|(queue, step)| Step::Release(queue, step)),
+    ]
+}
+
+fn node_down() -> impl Strategy<Value = Command> {
+    (1..3_u64, 5..14_u64, 0..4_u64).prop_map(|(node, boot, sessions_up_to)| Command::NodeDown {
+        node: NodeId(node),
+        boot,
+        sessions_up_to,
+    })
+}
+
+fn publish(means: Means) -> impl Strategy<Value = Step> {
     let sizes = prop_oneof![vec(100..103_u32, 0..12), (0..12_usize).prop_map(|count| vec![100; count])];
     let run = prop_oneof![
-        12 => (queue(), 0..6_u32, 1..7_u32, wishes()),
-        1 => (queue(), Just(u32::MAX), 1..3_u32, wishes()),
-        1 => (queue(), 0..3_u32, Just(u32::MAX), wishes()),
-        1 => (queue(), 0..3_u32, Just(0), wishes()),
+        12 => (queue(), 0..6_u32, 1..7_u32, wishes(means)),
+        1 => (queue(), Just(u32::MAX), 1..3_u32, wishes(means)),
+        1 => (queue(), 0..3_u32, Just(u32::MAX), wishes(means)),
+        1 => (queue(), 0..3_u32, Just(0), wishes(means)),
     ];
-    let all_to_one = (queue(), sizes.clone(), wishes()).prop_map(|(queue, sizes, wishes)| {
+    let all_to_one = (queue(), sizes.clone(), wishes(means)).prop_map(|(queue, sizes, wishes)| {
         let runs = vec![(queue, 0, sizes.len() as u32, wishes)];
         (sizes, runs)
     });
-    let steps = prop_oneof![2 => all_to_one, 1 => (sizes, vec(run, 0..4))];
+    let steps = prop_oneof![2 => all_to_one, u32::from(!means.has_keys) => (sizes, vec(run, 0..4))];
     let numbers = vec(0..40_u64, 0..12);
     let source = (queue(), numbers).prop_map(|(queue, mut numbers)| {
         numbers.sort_unstable();
@@ -204,21 +298,26 @@ fn publish() -> impl Strategy<Value = Step> {
 }
 
 /// What messages ask of their queue.
-fn wishes() -> impl Strategy<Value = EnqueueOptions> {
+fn wishes(means: Means) -> impl Strategy<Value = EnqueueOptions> {
     let ttl_ms = prop::option::weighted(0.2, prop_oneof![1 => Just(0), 4 => 50..500_u64]);
-    let priority = prop::option::weighted(0.2, 0..40_u8);
+    let priority = prop::option::weighted(0.3, prop_oneof![1 => Just(0), 2 => 0..40_u8]);
     let delay = prop_oneof![
         4 => Just(Delay::None),
         1 => (0..500_u64).prop_map(Delay::For),
         1 => (1_000_000..1_004_000_u64).prop_map(|at| Delay::Until(Timestamp(at))),
     ];
-    prop_oneof![
+    let options = prop_oneof![
         3 => Just(EnqueueOptions::default()),
         2 => (ttl_ms, priority, delay).prop_map(|(ttl_ms, priority, delay)| EnqueueOptions { ttl_ms, priority, delay, ..EnqueueOptions::default() }),
-    ]
+    ];
+    (options, 0..6_u64, any::<bool>()).prop_map(move |(options, key, is_qos0)| EnqueueOptions {
+        key: DeduplicationKey::from_halves([key, 1]).filter(|_| means.has_keys),
+        is_qos0: is_qos0 && means.is_latest,
+        ..options
+    })
 }
 
-fn command() -> impl Strategy<Value = Command> {
+fn command(means: Means) -> impl Strategy<Value = Command> {
     let consumer = || (queue().prop_map(QueueId), number());
     prop_oneof![
         4 => (consumer(), options()).prop_map(|((queue, number), options)| Command::Attach { queue, number, options }),
@@ -230,8 +329,6 @@ fn command() -> impl Strategy<Value = Command> {
         2 => (consumer(), 0..10_u64)
             .prop_map(|((queue, number), keep_up_to)| Command::Recall { queue, number, keep_up_to }),
         1 => (consumer(), 0..10_u64).prop_map(|((queue, number), seq)| Command::PeekHeld { queue, number, seq }),
-        2 => (consumer(), 0..6_u64, 0..3_u32)
-            .prop_map(|((queue, number), seq, slot)| Command::Replace { queue, number, seq, slot, added_bytes: 0 }),
         5 => (consumer(), ranges()).prop_map(|((queue, number), ranges)| Command::Settle { queue, number, ranges }),
         4 => (consumer(), ranges(), any::<bool>())
             .prop_map(|((queue, number), ranges, failed)| Command::Return { queue, number, ranges, failed }),
@@ -241,8 +338,8 @@ fn command() -> impl Strategy<Value = Command> {
         1 => queue().prop_map(|queue| Command::Inspect { queue: QueueId(queue) }),
         1 => (queue(), 0_u64..40, 0_u64..200)
             .prop_map(|(queue, from, bytes_max)| Command::Peek { queue: QueueId(queue), from, bytes_max }),
-        1 => (queue(), config()).prop_map(|(queue, config)| create_queue(queue, config)),
-        1 => (queue(), config())
+        1 => (queue(), config(means)).prop_map(|(queue, config)| create_queue(queue, config)),
+        1 => (queue(), config(means))
             .prop_map(|(queue, config)| Command::ConfigureQueue { queue: QueueId(queue), config }),
         1 => queue().prop_map(|queue| Command::Touch { queue: QueueId(queue) }),
         1 => vec(queue().prop_map(QueueId), 0..3).prop_map(|queues| Command::Forget { queues }),
@@ -254,11 +351,7 @@ fn command() -> impl Strategy<Value = Command> {
         2 => (queue(), ranges()).prop_map(|(queue, ranges)| Command::SettleDead { queue: QueueId(queue), ranges }),
         2 => (queue(), ranges()).prop_map(|(queue, ranges)| Command::RetryDead { queue: QueueId(queue), ranges }),
         1 => Just(Command::CloseSession),
-        1 => (1..3_u64, 5..14_u64, 0..4_u64).prop_map(|(node, boot, sessions_up_to)| Command::NodeDown {
-            node: NodeId(node),
-            boot,
-            sessions_up_to,
-        }),
+        1 => node_down(),
         6 => Just(Command::Tick),
     ]
 }

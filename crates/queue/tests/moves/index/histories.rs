@@ -79,7 +79,7 @@ impl History {
             95..98 => rig.configure(QueueConfig { is_paused: dice.one_in(4), ..rig.model.config.clone() }),
             98 => rig.relocate(),
             _ => {
-                rig.model.messages.retain(|_, message| !matches!(message.state, State::Ready | State::Withheld));
+                rig.model.messages.retain(|_, message| matches!(message.state, State::Held(..)));
                 rig.model.messages.values_mut().for_each(|message| message.declined_by.clear());
                 rig.run(me(), Command::Purge { queue: QUEUE });
             }
@@ -168,7 +168,8 @@ impl History {
         if is_commit {
             self.rig.model.settle(record, SettlementKind::Settle, None);
         } else if self.closed.contains(&key) {
-            self.rig.model.settle(record, SettlementKind::Return { failed: true }, None);
+            // A rollback is no failure.
+            self.rig.model.settle(record, SettlementKind::Return { failed: false }, None);
         }
         let finish = Finish { id, is_commit, queues: vec![QUEUE], budget: usize::MAX, keeps_locks: false };
         self.rig.run(me(), TransactionStep::Finish(finish).into());

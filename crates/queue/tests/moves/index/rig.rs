@@ -39,7 +39,7 @@ impl Rig {
         let mut rig = Rig { group: empty(1000), twin: empty(1000), model: Model::default(), sessions: 10 };
         rig.model.configure(config.clone());
         rig.model.now = 1000;
-        rig.group.batch(me(), vec![Command::AdoptFormat4, Command::CreateQueue { queue: QUEUE, config }]);
+        rig.group.run(Command::CreateQueue { queue: QUEUE, config });
         rig.restore_twin();
         rig
     }
@@ -51,7 +51,6 @@ impl Rig {
 
     pub(super) fn relocate(&mut self) {
         let mut to = empty(self.group.now);
-        to.run(Command::AdoptFormat4);
         let copies = move_queue(&mut self.group, &mut to, self.model.entry + 1, QUEUE);
         self.model.messages = self.model.messages.iter().map(|(record, it)| (copies[record], it.clone())).collect();
         self.group = to;

@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 
 use queue::{
-    ConsumerOptions, DeadLetterStrategy, DeathReason, Delay, EndReason, EnqueueOptions, Overflow, PEEKED_MAX, Peeked,
-    QueueConfig, Reply, RetryKind,
+    ConsumerOptions, DeadLetterStrategy, DeathReason, Deduplication, DeduplicationKey, Delay, EndReason,
+    EnqueueOptions, Offline, Overflow, PEEKED_MAX, Peeked, QueueConfig, Reply, RetryKind,
 };
 use types::{ConsumerKey, MessageRef, QueueId, SeqRange, SessionId};
 
-use super::{Effects, Letters, delivered};
+use super::{Effects, Letters, Moment, delivered};
 
 /// A message of one queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -23,6 +23,11 @@ pub struct Message {
     pub expires_at: u64,
     /// When it was given to its holder.
     pub since: u64,
+    pub is_interrupted: bool,
+    /// How often it has come back while others could have passed it.
+    pub returns: u32,
+    /// Set if the queue has this key for as long as the message.
+    pub key: Option<DeduplicationKey>,
 }
 
 #[derive(Clone, Debug)]
@@ -34,6 +39,8 @@ pub struct Consumer {
     pub next_seq: u64,
     pub held: Vec<(u64, Message)>,
     pub order: u64,
+    /// Set from its timeout until its session has detached it.
+    pub has_timed_out: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -60,7 +67,21 @@ pub struct Queue {
     /// The single active consumer.
     pub active: Option<ConsumerKey>,
     pub next_order: u64,
-    pub now: u64,
+    pub moment: Moment,
+    /// Set while its end waits for its dead letters.
+    awaits_letters: bool,
+    /// Set if it would have ended with its last consumer.
+    is_abandoned: bool,
+    /// When it last did what was due.
+    pub visited_at: u64,
+    /// The priority that 0 and none share until the queue is empty.
+    joined_priority: Option<u8>,
+    pub duplicates: u64,
+    pub offline: u64,
+    /// Keys, oldest first, and when they came.
+    pub window: Vec<(DeduplicationKey, u64)>,
+    /// Messages without a body.
+    pub withheld: Vec<Message>,
 }
 
 /// A message that may not be delivered yet.
@@ -95,7 +116,16 @@ impl Queue {
 
 impl Consumer {
     pub fn new(key: ConsumerKey, options: ConsumerOptions, attached: bool) -> Self {
-        Consumer { key, options, credit: options.initial_credit, attached, next_seq: 1, held: Vec::new(), order: 0 }
+        Consumer {
+            key,
+            options,
+            credit: options.initial_credit,
+            attached,
+            next_seq: 1,
+            held: Vec::new(),
+            order: 0,
+            has_timed_out: false,
+        }
     }
 
     pub fn has_capacity(&self) -> bool {
@@ -114,8 +144,19 @@ impl Consumer {
 }
 
 impl Queue {
+    pub fn new(config: QueueConfig, moment: Moment) -> Self {
+        Queue { config, used_at: moment.lives_from, moment, ..Queue::default() }
+    }
+
     pub fn find(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
         self.consumers.iter_mut().find(|consumer| consumer.key == key)
+    }
+
+    /// All that it has, apart from dead letters.
+    pub fn messages(&self) -> impl Iterator<Item = &Message> {
+        let held = self.consumers.iter().flat_map(|consumer| &consumer.held).map(|(_, message)| message);
+        let parked = self.parked.iter().map(|parked| &parked.message);
+        self.ready.iter().chain(held).chain(parked).chain(&self.withheld)
     }
 
     pub fn attached(&self) -> usize {
@@ -126,7 +167,10 @@ impl Queue {
         self.ready.sort_by_key(|message| (Reverse(message.priority), message.place));
         self.consumers.sort_by_key(|consumer| consumer.key);
         self.consumers.retain(|consumer| {
-            consumer.attached || !consumer.held.is_empty() || consumer.key.number == ConsumerKey::GET
+            consumer.attached
+                || consumer.has_timed_out
+                || !consumer.held.is_empty()
+                || consumer.key.number == ConsumerKey::GET
         });
         let only = self.choose();
         let may_get =
@@ -169,8 +213,8 @@ impl Queue {
     }
 
     pub fn serve(&mut self, id: QueueId, effects: &mut Effects) {
-        while !self.ready.is_empty() && !self.turns.is_empty() {
-            let message = Message { since: self.now, ..self.ready.remove(0) };
+        while !self.ready.is_empty() && !self.turns.is_empty() && !self.config.is_paused {
+            let message = Message { since: self.moment.now, ..self.ready.remove(0) };
             let key = self.next_turn();
             let consumer = self.find(key).unwrap();
             effects.deliveries.push((key, id, consumer.next_seq, delivered(&message)));
@@ -254,10 +298,14 @@ impl Queue {
     }
 
     pub fn put_back(&mut self, messages: Vec<Message>, failed: bool, now: u64) {
+        // What the broker causes does not count as a failure, but waits for a retry as one does.
+        let is_interrupted = failed && self.moment.is_node_loss;
+        let counts = failed && !is_interrupted;
         for message in messages {
-            let delivery_count = message.delivery_count + u32::from(failed);
-            let message = Message { redelivered: true, delivery_count, ..message };
-            if failed && self.config.delivery_limit.is_some_and(|limit| delivery_count > limit) {
+            let delivery_count = message.delivery_count + u32::from(counts);
+            let mut message = Message { redelivered: true, delivery_count, ..message };
+            message.is_interrupted |= is_interrupted;
+            if counts && self.config.delivery_limit.is_some_and(|limit| delivery_count > limit) {
                 self.given_up += 1;
                 self.bury(message, DeathReason::DeliveryLimit, now);
             } else if message.expires_at <= now {
@@ -267,9 +315,20 @@ impl Queue {
                 let due = (now + delay).min(message.expires_at);
                 self.parked.push(Parked { due, message, new: None });
             } else {
+                if self.lets_others_pass() && !self.moment.is_node_loss {
+                    message.returns += 1;
+                    if message.returns >= 4 {
+                        message.place = self.next_place;
+                        self.next_place += 1;
+                    }
+                }
                 self.ready.push(message);
             }
         }
+    }
+
+    pub fn lets_others_pass(&self) -> bool {
+        self.config.is_quorum && self.config.delivery_limit.is_none() && !self.config.single_active_consumer
     }
 
     pub fn retry_delay(&self, failed: bool, count: u32) -> Option<u64> {
@@ -362,23 +421,76 @@ impl Queue {
         }
     }
 
-    /// Messages come in. Returns which of them were rejected.
+    /// How a new message ranks.
+    pub fn priority(&mut self, asked: Option<u8>) -> u8 {
+        let QueueConfig { max_priority, is_priority_by_policy, is_quorum, .. } = self.config;
+        let own = match max_priority {
+            Some(max) if is_priority_by_policy => 4 + asked.unwrap_or(0).min(max),
+            Some(max) => asked.unwrap_or(0).min(max),
+            None => asked.unwrap_or(4).min(31),
+        };
+        if self.messages().next().is_none() {
+            self.joined_priority = None;
+        }
+        let may_join = self.moment.is_latest && !is_quorum && (max_priority.is_none() || is_priority_by_policy);
+        if !may_join || asked.is_some_and(|asked| asked > 0) {
+            return own;
+        }
+        // Under earlier settings, the first of them may have come unnoted.
+        let first = if self.ready.iter().any(|message| message.priority == 0) { 0 } else { own };
+        *self.joined_priority.get_or_insert(first)
+    }
+
+    /// Messages are published. Returns which of them were rejected.
     pub fn enqueue(
         &mut self,
         id: QueueId,
         messages: Vec<Message>,
         options: &EnqueueOptions,
-        now: u64,
         effects: &mut Effects,
     ) -> Vec<MessageRef> {
-        let ttl = [self.config.message_ttl_ms, options.ttl_ms].into_iter().flatten().min();
-        let priority = match self.config.max_priority {
-            Some(max) => options.priority.unwrap_or(0).min(max),
-            None => options.priority.unwrap_or(4).min(31),
+        let offline = self.config.offline;
+        if self.attached() == 0 && (offline == Offline::DropAll || offline == Offline::DropQos0 && options.is_qos0) {
+            self.offline += messages.len() as u64;
+            return Vec::new();
+        }
+        let (Some(key), Some(mode)) = (options.key, self.config.deduplication) else {
+            return self.add(id, messages, options, effects);
         };
+        let mut rejected = Vec::new();
+        for message in messages {
+            if self.is_duplicate(key) {
+                self.duplicates += 1;
+                continue;
+            }
+            let message = Message { key: (mode == Deduplication::WhileQueued).then_some(key), ..message };
+            match self.add(id, vec![message], options, effects).pop() {
+                Some(reference) => rejected.push(reference),
+                None => self.remember(key),
+            }
+        }
+        rejected
+    }
+
+    /// Messages come in, if there is room. Returns the others.
+    fn add(
+        &mut self,
+        id: QueueId,
+        messages: Vec<Message>,
+        options: &EnqueueOptions,
+        effects: &mut Effects,
+    ) -> Vec<MessageRef> {
+        let now = self.moment.now;
+        let ttl = [self.config.message_ttl_ms, options.ttl_ms].into_iter().flatten().min();
+        let start = if ttl > Some(0) { self.moment.lives_from } else { now };
+        if start > now {
+            // Or the queue could end before the message.
+            self.used_at = self.used_at.max(start);
+        }
+        let priority = self.priority(options.priority);
         let due = match options.delay {
-            Delay::None => now,
-            Delay::For(delay) => now + delay,
+            Delay::None | Delay::For(0) => now,
+            Delay::For(delay) => start + delay,
             Delay::Until(due) => due.0,
         };
         if due > now {
@@ -388,7 +500,7 @@ impl Queue {
             self.parked.extend(parked);
             return Vec::new();
         }
-        let expires_at = ttl.map_or(u64::MAX, |ttl| now + ttl);
+        let expires_at = ttl.map_or(u64::MAX, |ttl| start + ttl);
         let is_limited = self.config.max_length.is_some() || self.config.max_length_bytes.is_some();
         let rejects = is_limited && self.config.overflow != Overflow::DropHead && ttl != Some(0);
         if is_limited || ttl == Some(0) {
@@ -398,7 +510,8 @@ impl Queue {
         for message in messages {
             let message = Message { place: self.next_place, priority, expires_at, ..message };
             self.sort();
-            if rejects && !self.has_room(1, u64::from(message.size)) && self.turns.is_empty() {
+            if rejects && !self.has_room(1, u64::from(message.size)) && (self.turns.is_empty() || self.config.is_paused)
+            {
                 self.rejected += 1;
                 rejected.push(message.reference);
                 if self.config.overflow == Overflow::RejectPublishDlx {
@@ -426,7 +539,8 @@ impl Queue {
         while let Some(consumer) = self.consumers.iter_mut().find(|it| it.timeout_at().is_some_and(|at| at <= now)) {
             let (key, after_ms) = (consumer.key, consumer.options.timeout_ms.unwrap());
             let held = std::mem::take(&mut consumer.held);
-            self.detach(key, now);
+            self.detach(key);
+            self.find(key).unwrap().has_timed_out = self.moment.is_latest;
             self.put_back(held.into_iter().map(|(_, message)| message).collect(), false, now);
             effects.cancelled.insert((key, id, after_ms));
             self.sort();
@@ -440,18 +554,41 @@ impl Queue {
             self.letters.last_number += 1;
             self.letters.pending.push((self.letters.last_number, letter));
         }
-        if self.attached() == 0 && self.config.expires_ms.is_some_and(|ms| self.used_at + ms <= now) {
+        self.trim_window();
+        if self.ends_at().is_some_and(|at| at <= now) {
             self.end = Some(EndReason::Expired);
+        }
+        self.visited_at = now;
+    }
+
+    fn owes_letters(&self) -> bool {
+        self.moment.is_latest && self.letters.all().next().is_some()
+    }
+
+    /// When it ends by itself.
+    fn ends_at(&self) -> Option<u64> {
+        if self.attached() > 0 || self.awaits_letters {
+            return None;
+        }
+        if self.is_abandoned { Some(0) } else { self.config.expires_ms.map(|ms| self.used_at + ms) }
+    }
+
+    /// Lets its end wait for its dead letters.
+    pub fn postpone_end(&mut self) {
+        self.awaits_letters = self.owes_letters() && (self.awaits_letters || self.end.is_some());
+        if self.awaits_letters {
+            self.is_abandoned |= self.end.take() == Some(EndReason::LastConsumer);
         }
     }
 
     /// When something is due.
     pub fn deadline(&self) -> Option<u64> {
-        let end = self.config.expires_ms.filter(|_| self.attached() == 0).map(|ms| self.used_at + ms);
         let expiries = self.ready.iter().map(|message| message.expires_at).filter(|at| *at < u64::MAX);
         let retries = self.letters.retries.iter().map(|(due, _)| *due);
         let timeouts = self.consumers.iter().filter_map(Consumer::timeout_at);
-        end.into_iter()
+        self.ends_at()
+            .into_iter()
+            .chain(self.window_deadline())
             .chain(expiries)
             .chain(retries)
             .chain(timeouts)
@@ -459,19 +596,49 @@ impl Queue {
             .min()
     }
 
-    pub fn detach(&mut self, key: ConsumerKey, now: u64) {
+    pub fn detach(&mut self, key: ConsumerKey) {
         let Some(consumer) = self.find(key).filter(|consumer| consumer.attached) else { return };
         consumer.attached = false;
         if self.attached() == 0 {
-            self.used_at = now;
+            self.used_at = self.moment.lives_from;
             self.end = self.config.auto_delete.then_some(EndReason::LastConsumer);
         }
+    }
+
+    /// Returns how many messages it has dropped.
+    pub fn purge(&mut self) -> u64 {
+        let parked = if self.moment.is_latest { std::mem::take(&mut self.parked).len() } else { 0 };
+        let count = (self.ready.len() + self.withheld.len() + parked) as u64;
+        self.ready.clear();
+        self.withheld.clear();
+        self.letters.clear();
+        self.purged += count;
+        count
+    }
+
+    /// Whether a session may delete it with `if-empty`.
+    pub fn is_empty_for(&self, session: SessionId) -> bool {
+        let others_hold = self.consumers.iter().any(|it| it.key.session != session && !it.held.is_empty());
+        let has_in_flight = self.moment.is_latest && others_hold || self.owes_letters();
+        self.ready.is_empty() && self.parked.is_empty() && self.withheld.is_empty() && !has_in_flight
+    }
+
+    /// The withheld messages of these entries return to their places.
+    pub fn release(&mut self, id: QueueId, entries: &[u64], effects: &mut Effects) {
+        let due = self.moment.now;
+        let found = self.withheld.extract_if(.., |message| entries.contains(&message.reference.index));
+        self.parked.extend(found.map(|message| Parked {
+            due,
+            message: Message { redelivered: true, ..message },
+            new: None,
+        }));
+        self.unpark(id, due, effects);
     }
 
     pub fn close(&mut self, session: SessionId, now: u64) {
         for key in self.consumers.iter().map(|consumer| consumer.key).collect::<Vec<_>>() {
             if key.session == session {
-                self.detach(key, now);
+                self.detach(key);
             }
         }
         for consumer in std::mem::take(&mut self.consumers) {
