@@ -43,6 +43,14 @@ impl Command {
 }
 
 impl Machine {
+    /// Creates a machine without any metadata in the latest format. A replica begins with [`Machine::new`] instead, since its
+    /// log has the switches.
+    pub fn latest() -> Self {
+        let mut machine = Machine::new();
+        machine.level = DataFormat::LATEST.level();
+        machine
+    }
+
     /// Returns the cluster's data format. All members read it.
     pub fn data_format(&self) -> DataFormat {
         if self.level.has(Capability::Senders) {

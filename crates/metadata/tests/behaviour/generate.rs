@@ -5,8 +5,8 @@ use metadata::{
     Admission, Bind, Bootstrap, ClearPermissions, ClearTopicPermissions, Cluster, ClusterCommand, Command,
     ConnectionId, DeclareExchange, DeclareQueue, DeleteExchange, DeleteParameter, DeletePolicy, HashAlgorithm, Home,
     Member, MemberState, NodeGone, PasswordHash, Permissions, PutGlobalParameter, PutParameter, PutPolicy, PutUser,
-    PutVhost, QueueType, SetPassword, SetPermissions, SetTags, SetTopicPermissions, SetUserLimit, SetVhostLimit,
-    Target, TopicPermissions, Unbind, UserLimit, VhostDefaults, VhostLimit, VhostLimits,
+    PutVhost, QueueType, SetPassword, SetPermissions, SetQueueType, SetTags, SetTopicPermissions, SetUserLimit,
+    SetVhostLimit, Target, TopicPermissions, Unbind, UserLimit, VhostDefaults, VhostLimit, VhostLimits,
 };
 use proptest::{collection::vec, option, prelude::*, sample::select};
 use types::{FieldTable, FieldValue, GroupId, NodeId, QueueId, ShortStr};
@@ -31,6 +31,7 @@ pub(crate) fn command() -> impl Strategy<Value = Command> {
         1 => limits_and_parameters(),
         2 => attributed(),
         3 => policy(),
+        3 => since_format_4(),
         1 => vhost_name().prop_map(|vhost| Command::DeleteVhost { vhost }),
         4 => declare_exchange().prop_map(Command::DeclareExchange),
         2 => (vhost_name(), exchange_name(), any::<bool>())
@@ -48,6 +49,17 @@ pub(crate) fn command() -> impl Strategy<Value = Command> {
             connection: c.connection,
         })),
         1 => (home(), option::of(home())).prop_map(|(home, heir)| Command::NodeGone(NodeGone { home, heir })),
+    ]
+}
+
+fn since_format_4() -> impl Strategy<Value = Command> {
+    let queue = || (1..6_u64).prop_map(QueueId);
+    let queue_type = select(vec![QueueType::Classic, QueueType::Quorum]);
+    prop_oneof![
+        (queue(), any::<bool>()).prop_map(|(queue, is_paused)| Command::PauseQueue { queue, is_paused }),
+        (queue(), arguments()).prop_map(|(queue, arguments)| Command::SetQueueArguments { queue, arguments }),
+        (vhost_name(), queue_name(), queue_type)
+            .prop_map(|(vhost, name, queue_type)| Command::SetQueueType(SetQueueType { vhost, name, queue_type })),
     ]
 }
 
@@ -179,7 +191,10 @@ fn put_policy() -> impl Strategy<Value = PutPolicy> {
         number("message-ttl"),
         number("max-length"),
         number("delivery-limit"),
+        number("max-priority"),
+        number("cache-size"),
         number("unheard-of"),
+        (names(&["rabbitmq-classic", "message-deduplication"]), any::<bool>().prop_map(FieldValue::Bool)).boxed(),
         word("overflow", "reject-publish"),
         word("alternate-exchange", "a"),
         word("alternate-exchange", "b"),
@@ -222,6 +237,7 @@ fn declare_exchange() -> impl Strategy<Value = DeclareExchange> {
         "x-local-random",
         "x-delayed-message",
         "x-recent-history",
+        "x-federation-upstream",
         "x-none",
     ]);
     let flags = (any::<bool>(), any::<bool>(), any::<bool>());
@@ -314,7 +330,12 @@ fn password() -> impl Strategy<Value = PasswordHash> {
 
 fn arguments() -> impl Strategy<Value = FieldTable> {
     let name = names(&["x-queue-type", "x-max-length", "alternate-exchange", "x-match", "x-delayed-type", "other"]);
-    prop_oneof![3 => Just(FieldTable::default()), 2 => vec((name, value()), 0..3).prop_map(FieldTable)]
+    let stream = (ShortStr::from_static("x-queue-type"), FieldValue::LongStr(Bytes::from_static(b"stream")));
+    prop_oneof![
+        3 => Just(FieldTable::default()),
+        2 => vec((name, value()), 0..3).prop_map(FieldTable),
+        1 => Just(FieldTable(vec![stream])),
+    ]
 }
 
 /// Any value but floats that are not numbers, which are equal to nothing.

@@ -9,7 +9,7 @@ use types::{GroupId, NodeId, Timestamp};
 use crate::{generate::commands, mirror::Mirror, world::World};
 
 fn replay(commands: &[Command]) -> Machine {
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     for (at, command) in (1..).zip(commands) {
         machine.apply(command, Timestamp(at));
     }
@@ -21,7 +21,7 @@ proptest! {
 
     #[test]
     fn invariants_hold_after_every_command(commands in commands(60)) {
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         for (at, command) in (1..).zip(&commands) {
             let before = machine.clone();
             let (reply, events) = machine.apply(command, Timestamp(at));
@@ -36,7 +36,7 @@ proptest! {
 
     #[test]
     fn events_tell_everything_in_an_order_that_can_be_followed(commands in commands(60)) {
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         let mut mirror = Mirror::default();
         for (at, command) in (1..).zip(&commands) {
             let (_, events) = machine.apply(command, Timestamp(at));
@@ -49,7 +49,7 @@ proptest! {
 
     #[test]
     fn events_tell_of_the_queues_whose_settings_changed_and_of_no_others(commands in commands(60)) {
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         for (at, command) in (1..).zip(&commands) {
             let before: BTreeMap<_, _> =
                 machine.queues().map(|queue| (queue.id, machine.effective_queue(queue))).collect();
@@ -68,7 +68,7 @@ proptest! {
 
     #[test]
     fn two_machines_agree_on_replies_events_and_state(commands in commands(60)) {
-        let (mut a, mut b) = (Machine::new(), Machine::new());
+        let (mut a, mut b) = (Machine::latest(), Machine::latest());
         for (at, command) in (1..).zip(&commands) {
             prop_assert_eq!(a.apply(command, Timestamp(at)), b.apply(command, Timestamp(at)));
         }
@@ -78,7 +78,7 @@ proptest! {
 
     #[test]
     fn what_is_said_beforehand_is_what_happens(commands in commands(60)) {
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         for (at, command) in (1..).zip(&commands) {
             let known = machine.answer_if_unchanged(command);
             let refusal = machine.refusal_now(command);
@@ -100,7 +100,7 @@ proptest! {
 
     #[test]
     fn applying_a_command_again_changes_nothing(commands in commands(60)) {
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         for (at, command) in (1..).zip(&commands) {
             machine.apply(command, Timestamp(at));
             // A node that takes over from itself begins anew each time.
@@ -115,7 +115,7 @@ proptest! {
 
     #[test]
     fn applying_a_declare_again_changes_nothing(commands in commands(40)) {
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         for (at, command) in (1..).zip(&commands) {
             let (first, _) = machine.apply(command, Timestamp(at));
             let repeatable = matches!(command, Command::DeclareQueue(_) | Command::DeclareExchange(_) | Command::Bind(_));

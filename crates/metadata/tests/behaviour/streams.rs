@@ -18,7 +18,7 @@ fn stored_type(machine: &Machine) -> Option<QueueType> {
 
 #[test]
 fn streams_are_refused_in_format_1_and_need_no_signing_key_in_format_3() {
-    let mut world = World::new();
+    let mut world = World::in_format_1();
     assert!(matches!(world.refused(Command::DeclareQueue(stream())), Refusal::InvalidArg { .. }));
     world.apply(Command::adopt(DataFormat::V3));
     assert!(world.machine.has(Capability::StreamMachine) && !world.machine.cluster().is_recorded());
@@ -41,7 +41,7 @@ fn only_a_valid_declaration_of_a_new_stream_would_create_one() {
 
 #[test]
 fn a_stream_is_stored_as_a_quorum_queue_until_the_switch() {
-    let mut world = World::new();
+    let mut world = World::in_format_1();
     let name = ShortStr::from_bytes([KEY_PREFIX, b"1".as_slice()].concat().into()).expect("the name is short");
     world.apply(Command::PutGlobalParameter(PutGlobalParameter { name, value: "{}".to_owned() }));
     world.declare(stream());

@@ -40,7 +40,7 @@ fn bootstrapping_again_does_not_bring_back_what_was_deleted_or_changed() {
 
 #[test]
 fn a_machine_that_has_a_user_already_keeps_it_when_bootstrapped() {
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     let tags = vec![s("mine")];
     machine.apply(&Command::PutUser(PutUser { user: s("guest"), password: None, tags: tags.clone() }), Timestamp(1));
     let bootstrap =

@@ -97,8 +97,17 @@ pub(crate) fn unbind_of(c: &Bind) -> Unbind {
 }
 
 impl World {
+    /// A bootstrapped cluster in the latest data format.
     pub(crate) fn new() -> Self {
-        let mut world = World { machine: Machine::new(), events: Vec::new() };
+        World::of(Machine::latest())
+    }
+
+    pub(crate) fn in_format_1() -> Self {
+        World::of(Machine::new())
+    }
+
+    fn of(machine: Machine) -> Self {
+        let mut world = World { machine, events: Vec::new() };
         let bootstrap =
             Bootstrap { vhost: VHOST, user: s("guest"), password: password(), defaults: VhostDefaults::default() };
         assert_eq!(world.apply(Command::Bootstrap(bootstrap)), Reply::Done(Change::Created));

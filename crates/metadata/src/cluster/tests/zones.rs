@@ -158,7 +158,7 @@ fn a_node_that_has_moved_to_another_zone_is_followed_by_replicas_once() {
 #[test]
 fn the_machine_keeps_the_zones_of_members_and_tells_of_changes() {
     use crate::{Command, Event, Machine, Record, Refusal};
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     let mut apply = |command| machine.apply(&Command::Cluster(command), types::Timestamp(1));
     apply(ClusterCommand::Record(Cluster::founded((1..=4).map(member), SHARDS)));
     let zone = |node, zone| ClusterCommand::SetZone { node: NodeId(node), zone: ShortStr::from_static(zone) };
