@@ -278,7 +278,7 @@ mod tests {
     fn running_links_keep_their_places_and_new_ones_share_the_rest() {
         let counts =
             |plan: &Plan| ["lab", "shop", "tiny"].map(|vhost| plan.links.keys().filter(|id| id.vhost == vhost).count());
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         add_shovels(&mut machine, "shop", 7);
         let first = Plan::of(&machine, 11, &Plan::default());
         add_shovels(&mut machine, "lab", 50);

@@ -7,7 +7,6 @@ use std::{
 };
 
 use amqp_server::{Config, MqttClients, WebSocketClients};
-use capabilities::DataFormat;
 use tokio::net::TcpListener;
 use tungstenite::Message;
 
@@ -32,7 +31,6 @@ async fn start(has_websocket: bool, configure: impl FnOnce(&mut Config)) -> (Ser
         websocket: has_websocket.then(|| Arc::new(WebSocketClients { origins: vec![ORIGIN.to_owned()] })),
     };
     let server = Server::start_as(configure, |listener| listener.and_mqtt(vec![socket], clients, false));
-    server.fake.change(metadata::Command::adopt(DataFormat::V3));
     (server, address)
 }
 

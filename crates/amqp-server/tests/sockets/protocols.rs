@@ -8,7 +8,6 @@ use std::{
 
 use amqp_server::{Config, WebSocketClients};
 use amqp10_codec::{Close, Performative, sasl::Code};
-use capabilities::DataFormat;
 use tungstenite::{Message, WebSocket, protocol::frame::coding::CloseCode};
 
 use crate::{
@@ -52,8 +51,6 @@ fn with_handshake_timeout(config: &mut Config, handshake_timeout_ms: u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_large_message_goes_through_each_transport_of_the_port_and_back() {
     let server = Server::start(|_| {});
-    // Links need the data format in which a record names its format.
-    server.fake.change(metadata::Command::adopt(DataFormat::V3));
     Client::connect(server.address).await.declare("q").await;
     // A data section of 1 MiB.
     let message: Vec<u8> = b"\0\x53\x75\xB0\0\x10\0\0".iter().copied().chain((0..251).cycle().take(1 << 20)).collect();

@@ -2,6 +2,7 @@
 
 use amqp_codec::methods::queue;
 use broker::AdminError;
+use capabilities::DataFormat;
 use metadata::{Command, Permissions, PutPolicy, SetPermissions};
 use replication::Metadata;
 use types::{FieldTable, FieldValue, ShortStr};
@@ -54,7 +55,7 @@ async fn a_purge_whose_answer_was_lost_drops_nothing_that_came_since() {
 
 #[tokio::test]
 async fn patterns_with_look_around_wait_until_all_nodes_know_them() {
-    let (fake, broker) = Fake::start();
+    let (fake, broker) = Fake::start_in(DataFormat::V1);
     let policy = |pattern: &str| {
         let definition = FieldTable(vec![(short("max-length"), FieldValue::I64(1))]);
         let (vhost, name, apply_to) = (short("/"), short("p"), ShortStr::EMPTY);

@@ -24,10 +24,13 @@ use crate::{
     fake::Fake,
 };
 
-/// Starts a broker in data format 3 that records senders, with the empty queue `q` and a client of each protocol.
+/// Starts a broker that records senders, with the empty queue `q` and a client of each protocol.
 pub(crate) async fn start() -> (Arc<Fake>, Arc<Broker>, Client, Peer) {
-    let (fake, broker) = Fake::start();
-    fake.change(Command::adopt(DataFormat::V3));
+    start_in(DataFormat::LATEST).await
+}
+
+async fn start_in(format: DataFormat) -> (Arc<Fake>, Arc<Broker>, Client, Peer) {
+    let (fake, broker) = Fake::start_in(format);
     let name = types::ShortStr::from_bytes([metadata::senders::KEY_PREFIX, b"test"].concat().into()).unwrap();
     fake.change(Command::PutGlobalParameter(PutGlobalParameter {
         name,

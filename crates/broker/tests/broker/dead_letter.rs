@@ -364,7 +364,6 @@ async fn a_letter_is_unroutable_only_by_fresh_metadata() {
 #[tokio::test(start_paused = true)]
 async fn at_most_once_repeats_an_unanswered_letter_under_its_number_also_behind_later_ones() {
     let (fake, broker) = Fake::start();
-    fake.adopt_latest_format();
     let mut client = Client::connect(&broker).await;
     client.declare("dead").await;
     let queue = declare(&fake, "q", &[("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead")]);

@@ -35,7 +35,6 @@ async fn depth(client: &mut Client, name: &str) -> u32 {
 #[tokio::test(start_paused = true)]
 async fn a_letter_that_was_unroutable_arrives_after_a_later_one_and_a_change_of_leader() {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V3));
     let (mut client, queue) = (Client::connect(&broker).await, source(&fake, ""));
     tell(&broker, queue, 1, 1, SeqRange::one(1));
     assert_eq!(told(&fake).await, [retried(queue, 1)]);
@@ -53,7 +52,6 @@ async fn a_letter_that_was_unroutable_arrives_after_a_later_one_and_a_change_of_
 #[tokio::test(start_paused = true)]
 async fn only_the_full_queue_of_a_group_is_tried_again() {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V3));
     let (mut client, queue) = (Client::connect(&broker).await, source(&fake, "amq.fanout"));
     let limit =
         vec![("x-max-length", FieldValue::I32(1)), ("x-overflow", FieldValue::LongStr("reject-publish".into()))];
@@ -86,7 +84,7 @@ async fn a_node_whose_metadata_lacks_the_source_keeps_its_letters() {
 
 #[tokio::test(start_paused = true)]
 async fn the_numbers_in_flight_are_not_written_before_data_format_3() {
-    let (fake, broker) = Fake::start();
+    let (fake, broker) = Fake::start_in(DataFormat::V2);
     let (mut client, queue) = (Client::connect(&broker).await, source(&fake, ""));
     client.declare("dead").await;
     tell(&broker, queue, 1, 1, SeqRange::one(1));

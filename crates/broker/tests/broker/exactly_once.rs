@@ -7,7 +7,6 @@ use amqp_codec::{
     methods::{basic, connection, queue, tx},
 };
 use broker::Broker;
-use capabilities::DataFormat;
 use types::{FieldTable, FieldValue};
 
 use crate::{
@@ -41,7 +40,6 @@ async fn depth(broker: &Arc<Broker>, name: &str) -> u32 {
 /// room for two.
 async fn worker() -> (Arc<Fake>, Arc<Broker>, Client) {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V4));
     let mut client = Client::connect(&broker).await;
     client.declare("in").await;
     let limited = [
@@ -141,8 +139,7 @@ async fn a_deleted_queue_rolls_back_unless_only_a_binding_has_led_to_it() {
 
 #[tokio::test]
 async fn a_duplicate_is_confirmed_and_a_counted_retry_is_none() {
-    let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V4));
+    let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
     declare(&mut client, "q", &[("x-message-deduplication", FieldValue::Bool(true))]).await;
     client.select_confirms().await;
@@ -170,8 +167,7 @@ async fn a_duplicate_is_confirmed_and_a_counted_retry_is_none() {
 
 #[tokio::test]
 async fn a_job_that_is_published_again_after_its_ack_is_no_duplicate() {
-    let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V4));
+    let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
     declare(&mut client, "q", &[("x-message-deduplication", FieldValue::Bool(true))]).await;
     let keyed =
@@ -189,7 +185,6 @@ async fn a_job_that_is_published_again_after_its_ack_is_no_duplicate() {
 #[tokio::test]
 async fn an_input_is_released_only_when_its_output_is_in_place() {
     let (fake, broker, mut client) = worker().await;
-    fake.adopt_latest_format();
     fake.clear_log();
     client.send(1, tx::Commit {});
     client.expect::<tx::CommitOk>().await;
@@ -207,8 +202,7 @@ async fn an_input_is_released_only_when_its_output_is_in_place() {
 #[tokio::test]
 async fn only_a_client_that_the_broker_has_left_alone_fails_a_delivery() {
     for (ending, left) in [("rollback", 1), ("operator", 1), ("client", 0)] {
-        let (fake, broker) = Fake::start();
-        fake.adopt_latest_format();
+        let (_fake, broker) = Fake::start();
         let mut client = Client::connect(&broker).await;
         declare(&mut client, "in", &[("x-delivery-limit", FieldValue::I32(0))]).await;
         declare(&mut client, "out", &[("x-max-length", FieldValue::I32(0)), ("x-overflow", text("reject-publish"))])
@@ -248,8 +242,7 @@ async fn a_commit_reaches_a_queue_that_this_node_had_not_heard_of() {
 
 #[tokio::test]
 async fn a_connection_is_marked_for_small_reads_by_its_first_small_message_with_a_key() {
-    let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V4));
+    let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
     declare(&mut client, "q", &[("x-message-deduplication", FieldValue::Bool(true))]).await;
     client.publish("", "q", "m");

@@ -9,7 +9,10 @@ use std::{
 use broker_core::{Broker, Config};
 use bytes::Bytes;
 use capabilities::{DataFormat, Requirement};
-use metadata::{Bootstrap, HashAlgorithm, Machine as MetadataMachine, PasswordHash, VhostDefaults};
+use metadata::{
+    Bootstrap, HashAlgorithm, Machine as MetadataMachine, PasswordHash, PutGlobalParameter, VhostDefaults,
+    senders::KEY_PREFIX,
+};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use queue::{At, Chunk, ChunkResult, Command, Outcome, Producer, Reply, SlotRange, StreamFacts, StreamQuestion};
 use replication::{
@@ -46,6 +49,8 @@ struct Group {
 #[derive(Debug, Default)]
 struct State {
     groups: BTreeMap<GroupId, Group>,
+    /// That of the metadata. Each group follows it ahead of its next chunk.
+    format: DataFormat,
     held: Vec<Submitted>,
     is_holding: bool,
     log: Vec<Submitted>,
@@ -96,12 +101,21 @@ pub(crate) struct Fake {
 }
 
 impl Fake {
-    /// A bootstrapped cluster of one node, and its broker.
+    /// A bootstrapped cluster of one node in the latest data format, and its broker.
     pub(crate) fn start() -> (Arc<Fake>, Arc<Broker>) {
         Fake::start_with(|_| {})
     }
 
     pub(crate) fn start_with(configure: impl FnOnce(&mut Config)) -> (Arc<Fake>, Arc<Broker>) {
+        Fake::start_in_with(DataFormat::LATEST, configure)
+    }
+
+    /// The same in an older format. No command switches to format 2: it begins with a signing key.
+    pub(crate) fn start_in(format: DataFormat) -> (Arc<Fake>, Arc<Broker>) {
+        Fake::start_in_with(format, |_| {})
+    }
+
+    pub(crate) fn start_in_with(format: DataFormat, configure: impl FnOnce(&mut Config)) -> (Arc<Fake>, Arc<Broker>) {
         let fake = Arc::new(Fake {
             state: Arc::default(),
             applied: watch::Sender::new(()),
@@ -121,41 +135,23 @@ impl Fake {
             password: password("guest"),
             defaults: VhostDefaults::default(),
         }));
+        if format == DataFormat::V2 {
+            let name = ShortStr::from_bytes([KEY_PREFIX, b"test"].concat().into()).unwrap();
+            fake.change(metadata::Command::PutGlobalParameter(PutGlobalParameter { name, value: "{}".to_owned() }));
+        } else {
+            fake.change(metadata::Command::adopt(format));
+        }
+        assert_eq!(fake.read().data_format(), format);
         (fake, broker)
     }
 
-    /// Applies a change of metadata at once. As in a cluster, the first stream switches data format 1 to format 3.
+    /// Applies a change of metadata at once.
     pub(crate) fn change(&self, command: metadata::Command) -> metadata::Reply {
-        let needs_format = command.declares_stream() && !self.metadata.read().takes_streams();
-        if needs_format && self.member_without(Requirement::Format(DataFormat::V3)).is_none() {
-            self.change(metadata::Command::adopt(DataFormat::V3));
-        }
         let mut machine = self.metadata.write();
         let (reply, events) = machine.apply(&command, Timestamp(1));
+        self.state.lock().format = machine.data_format();
         self.broker().changed(&machine, &events);
         reply
-    }
-
-    /// Switches the metadata and all groups to data format 4.
-    pub(crate) fn adopt_format_4(&self) {
-        self.change(metadata::Command::adopt(DataFormat::V4));
-        for group in self.shards() {
-            self.submit(group, SessionId::default(), 0, vec![Command::AdoptFormat4], Blob::default());
-        }
-    }
-
-    /// Switches the metadata and all groups to the latest data format.
-    pub(crate) fn adopt_latest_format(&self) {
-        self.change(metadata::Command::adopt(DataFormat::LATEST));
-        for group in self.shards() {
-            self.submit(
-                group,
-                SessionId::default(),
-                0,
-                vec![Command::AdoptFormat(DataFormat::LATEST)],
-                Blob::default(),
-            );
-        }
     }
 
     /// Another node has so many more under a name.
@@ -383,8 +379,15 @@ impl Fake {
 
     fn commit(&self, submitted: &Submitted) -> (Outcome, GroupId) {
         let mut state = self.state.lock();
-        let time = state.time;
+        let (proposed_at, format) = (Timestamp(1 + state.time), state.format);
         let group = state.groups.entry(submitted.group).or_default();
+        let mut outcome = Outcome::default();
+        if let Some(switch) = group.machine.command_to_follow(format) {
+            group.last_index += 1;
+            let chunk = Chunk { commands: vec![switch], ..Chunk::default() };
+            group.machine.apply_entry(At { index: group.last_index, proposed_at }, &[chunk], &mut outcome);
+            outcome.replies.clear();
+        }
         group.last_index += 1;
         group.last_seq += 1;
         group.blobs.insert(group.last_index, submitted.blob.clone());
@@ -396,9 +399,7 @@ impl Fake {
             slots: submitted.blob.slot_count(),
             epoch: 0,
         };
-        let mut outcome = Outcome::default();
-        let at = At { index: group.last_index, proposed_at: Timestamp(1 + time) };
-        group.machine.apply_entry(at, &[chunk], &mut outcome);
+        group.machine.apply_entry(At { index: group.last_index, proposed_at }, &[chunk], &mut outcome);
         group.machine.check().unwrap();
         self.applied.send_replace(());
         (outcome, submitted.group)
@@ -691,16 +692,10 @@ impl Metadata for Fake {
         self.metadata.read()
     }
 
-    fn without_look_around(&self) -> Option<String> {
-        self.state.lock().old_member.clone()
-    }
-
-    fn without_stream_format(&self) -> Option<String> {
-        self.state.lock().old_member.clone()
-    }
-
-    fn without_argon2id(&self) -> Option<String> {
-        self.state.lock().old_member.clone()
+    fn member_without(&self, requirement: Requirement) -> Option<String> {
+        let state = self.state.lock();
+        let is_met = matches!(requirement, Requirement::Format(format) if state.format.includes(format));
+        state.old_member.clone().filter(|_| !is_met)
     }
 }
 

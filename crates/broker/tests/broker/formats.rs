@@ -232,7 +232,7 @@ async fn the_user_id_of_another_is_refused() {
 
 #[tokio::test]
 async fn stream_records_get_a_format_byte_once_the_cluster_has_adopted_it() {
-    let (fake, broker) = Fake::start();
+    let (fake, broker) = Fake::start_in(DataFormat::V2);
     let mut client = Amqp10Client::connect(&broker).await;
     assert_eq!(client.connection.client_mut().record_layout(), Layout::ReservedExchange);
     fake.change(metadata::Command::adopt(DataFormat::V3));

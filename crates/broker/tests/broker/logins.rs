@@ -9,6 +9,7 @@ use amqp_codec::{Method, ReplyCode, methods::connection};
 use aws_lc_rs::pbkdf2;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use broker::{AdminError, Broker, ClientCertificate, Secured, passwords};
+use capabilities::DataFormat;
 use hmac::{Hmac, KeyInit, Mac};
 use metadata::{Command, HashAlgorithm, PasswordHash, PutUser};
 use sha2::{Digest, Sha256};
@@ -183,7 +184,7 @@ async fn operators_see_how_a_connection_is_secured() {
 
 #[tokio::test]
 async fn new_passwords_are_argon2id_as_soon_as_all_nodes_know_it() {
-    let (fake, broker) = Fake::start();
+    let (fake, broker) = Fake::start_in(DataFormat::V1);
     let put = |password| Command::PutUser(PutUser { user: short("app"), password, tags: vec![] });
     fake.set_old_member(Some("node 2 (b)"));
     let old = broker.hash_password(&short("app"), b"s3cret").await;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use amqp_codec::methods::{basic, channel};
 use broker::{AdminError, Broker, Moved};
-use capabilities::DataFormat;
 
 use crate::{
     client::{Client, short},
@@ -13,8 +12,6 @@ use crate::{
 };
 
 async fn queue_with_lost_messages(fake: &Fake, broker: &Arc<Broker>) -> Client {
-    fake.change(metadata::Command::adopt(DataFormat::V3));
-    fake.change(metadata::Command::adopt(DataFormat::V4));
     fake.lose_bodies("lost");
     let mut client = Client::connect(broker).await;
     client.declare("q").await;

@@ -7,7 +7,6 @@ mod sessions;
 use std::{num::NonZeroU16, sync::Arc};
 
 use broker::{Broker, ProtocolConnection};
-use capabilities::DataFormat;
 use mqtt_codec::{Ack, AckKind, Connect, Packet, Property, Publish, Qos, Reason, Version};
 use protocol_mqtt::Config;
 
@@ -19,7 +18,6 @@ const VERSIONS: [Version; 2] = [Version::V311, Version::V5];
 /// Starts a broker with a persistent client that has subscribed to `a/b`.
 async fn subscribed(version: Version) -> (Arc<Fake>, Arc<Broker>, Peer) {
     let (fake, broker) = Fake::start();
-    fake.change(metadata::Command::adopt(DataFormat::V3));
     let (mut peer, _) = Peer::connect(&broker, Config::default(), persistent(version)).await;
     let answers = peer.ask(&subscribe("a/b", Qos::ExactlyOnce)).await;
     assert!(matches!(&answers[..], [Packet::SubAck { reasons, .. }] if *reasons == [Reason(2)]), "{answers:?}");
@@ -130,8 +128,7 @@ async fn the_keep_alive_is_limited_only_where_connack_can_announce_it() {
         (Version::V311, 60, 0, None, None),
         (Version::V311, 60, 120, None, Some(180_000)),
     ] {
-        let (fake, broker) = Fake::start();
-        fake.change(metadata::Command::adopt(DataFormat::V3));
+        let (_fake, broker) = Fake::start();
         let config = Config { keep_alive_s_max: NonZeroU16::new(limit_s), ..Config::default() };
         let (mut peer, answers) = Peer::connect(&broker, config, Connect { keep_alive_s, ..persistent(version) }).await;
         let [Packet::ConnAck { reason: Reason::SUCCESS, properties, .. }] = &answers[..] else { panic!("{answers:?}") };

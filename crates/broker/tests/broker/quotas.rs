@@ -7,7 +7,6 @@ use amqp_codec::{
     methods::{basic, connection, queue},
 };
 use amqp10_codec::{Map, Modified, Outcome, Value};
-use capabilities::DataFormat;
 use metadata::{Command, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
 use mqtt_codec::{Packet, Publish, Qos, Version};
 use tokio::time::Instant;
@@ -205,7 +204,6 @@ async fn annotations_count_as_stored_bytes_and_are_refused_beyond_the_allowance(
 #[tokio::test(start_paused = true)]
 async fn far_beyond_the_quota_a_letter_that_dies_again_is_not_copied() {
     let (fake, broker) = Fake::start();
-    fake.change(Command::adopt(DataFormat::V3));
     let mut client = Client::connect(&broker).await;
     let source = dead_letter::declare(&fake, "q", &[("x-dead-letter-exchange", "amq.fanout")]);
     for name in ["a", "b"] {
@@ -248,7 +246,6 @@ async fn large_properties_count_as_stored_bytes() {
 #[tokio::test(start_paused = true)]
 async fn a_full_quota_admits_the_deletion_of_a_retained_message() {
     let (fake, broker) = Fake::start();
-    fake.change(Command::adopt(DataFormat::V3));
     let (mut peer, _) =
         mqtt::Peer::connect(&broker, protocol_mqtt::Config::default(), mqtt::persistent(Version::V311)).await;
     set(&fake, VHOST, "max-stored-bytes", Some(0));

@@ -4,7 +4,6 @@ use std::{ops::Range, sync::Arc, time::Duration};
 
 use amqp_codec::methods::{Method, basic, channel, queue};
 use broker::Broker;
-use capabilities::DataFormat;
 use types::{FieldTable, FieldValue};
 
 use crate::{
@@ -23,7 +22,6 @@ struct Rig {
 impl Rig {
     async fn start(is_single: bool) -> Self {
         let (fake, broker) = Fake::start();
-        fake.change(metadata::Command::adopt(DataFormat::V4));
         let mut observer = Client::connect(&broker).await;
         let arguments = FieldTable(vec![(short("x-single-active-consumer"), FieldValue::Bool(is_single))]);
         observer.send(1, queue::Declare { queue: short("q"), durable: true, arguments, ..Default::default() });

@@ -19,10 +19,9 @@ mod topology;
 use std::{sync::Arc, time::Duration};
 
 use broker::Broker;
-use capabilities::Capability;
-use metadata::{Command, Permissions, PutGlobalParameter, PutUser, SetPermissions, senders::KEY_PREFIX};
+use capabilities::DataFormat;
+use metadata::{Command, Permissions, PutUser, SetPermissions};
 use test_streams::{Chunk, Code, Entry, Error, Frame, Request, Start};
-use types::ShortStr;
 
 use self::server::Link;
 use crate::{
@@ -37,26 +36,18 @@ const STREAM: &str = "s";
 /// The time after which a client concludes that the server has nothing to send.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// The data formats in which a cluster can have streams.
-#[derive(Clone, Copy, Debug)]
-enum Format {
-    Two,
-    Three,
-}
-
-const FORMATS: [Format; 2] = [Format::Two, Format::Three];
+/// Format 2 has streams of its own, which the stream machine replaces.
+const FORMATS: [DataFormat; 2] = [DataFormat::V2, DataFormat::LATEST];
 
 /// Starts a broker with an empty stream, and connects to it.
-async fn start(format: Format) -> (Arc<Fake>, Arc<Broker>, Client) {
-    let (fake, broker) = Fake::start();
-    if let Format::Two = format {
-        // In a cluster without a signing key, the first stream switches the format.
-        let name = ShortStr::from_bytes([KEY_PREFIX, b"test"].concat().into()).unwrap();
-        fake.change(Command::PutGlobalParameter(PutGlobalParameter { name, value: "{}".to_owned() }));
-    }
+async fn start() -> (Arc<Fake>, Arc<Broker>, Client) {
+    start_in(DataFormat::LATEST).await
+}
+
+async fn start_in(format: DataFormat) -> (Arc<Fake>, Arc<Broker>, Client) {
+    let (fake, broker) = Fake::start_in(format);
     let mut client = connect(&broker).await;
     client.call(Request::Create { stream: STREAM, arguments: &[] }).await.unwrap();
-    assert_eq!(broker.read_metadata().has(Capability::StreamMachine), matches!(format, Format::Three));
     (fake, broker, client)
 }
 

@@ -2,13 +2,31 @@
 
 use amqp_codec::{
     ReplyCode,
-    methods::{basic, tx},
+    methods::{basic, connection, queue, tx},
 };
+use capabilities::DataFormat;
+use types::{FieldTable, FieldValue};
 
 use crate::{
     client::{Client, short},
     fake::Fake,
 };
+
+/// The error of a commit with a message for the queue `full`. Commits are atomic from data format 4 on.
+const REJECTIONS: [(DataFormat, &str); 2] = [
+    (DataFormat::LATEST, "the transaction was rolled back: queue 'full' in vhost '/' is full: repeat it later"),
+    (DataFormat::V3, "partial tx completion"),
+];
+
+/// Declares the queue `full`, which rejects every message.
+pub(crate) async fn declare_full(client: &mut Client) {
+    let arguments = FieldTable(vec![
+        (short("x-max-length"), FieldValue::I32(0)),
+        (short("x-overflow"), FieldValue::LongStr("reject-publish".into())),
+    ]);
+    client.send(1, queue::Declare { queue: short("full"), durable: true, arguments, ..Default::default() });
+    client.expect::<queue::DeclareOk>().await;
+}
 
 async fn transactional(broker: &std::sync::Arc<broker::Broker>) -> Client {
     let mut client = Client::connect(broker).await;
@@ -106,8 +124,20 @@ async fn returns_come_with_the_commit() {
 }
 
 #[tokio::test]
-async fn a_commit_that_a_group_gives_up_has_failed() {
+async fn a_commit_that_a_group_gives_up_is_in_doubt() {
     let (fake, broker) = Fake::start();
+    let mut client = transactional(&broker).await;
+    client.publish("", "q", "m");
+    fake.hold();
+    client.send(1, tx::Commit {});
+    fake.fail_held();
+    let close = client.expect::<connection::Close>().await;
+    assert!(close.reply_code == 541 && close.reply_text.to_string().contains("whole or not at all"), "{close:?}");
+}
+
+#[tokio::test]
+async fn before_data_format_4_a_commit_that_a_group_gives_up_is_partial() {
+    let (fake, broker) = Fake::start_in(DataFormat::V3);
     let mut client = transactional(&broker).await;
     client.publish("", "q", "m");
     fake.hold();
@@ -118,13 +148,16 @@ async fn a_commit_that_a_group_gives_up_has_failed() {
 
 #[tokio::test]
 async fn a_commit_of_which_a_queue_rejects_a_message_has_failed() {
-    let (fake, broker) = Fake::start();
-    let mut client = transactional(&broker).await;
-    client.publish("", "q", "a");
-    client.publish("", "q", "b");
-    fake.reject_next(&[(1, 1)]);
-    client.send(1, tx::Commit {});
-    client.expect_channel_error(ReplyCode::PreconditionFailed, "partial tx completion").await;
+    for (format, text) in REJECTIONS {
+        let (_fake, broker) = Fake::start_in(format);
+        let mut client = transactional(&broker).await;
+        declare_full(&mut client).await;
+        client.publish("", "q", "a");
+        client.publish("", "full", "b");
+        client.send(1, tx::Commit {});
+        client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
+        assert_eq!(depth(&broker).await, u32::from(format == DataFormat::V3), "format {format}");
+    }
 }
 
 #[tokio::test]
@@ -171,25 +204,28 @@ async fn a_transaction_much_larger_than_what_may_be_in_flight_is_committed_in_pa
 
 #[tokio::test]
 async fn nothing_is_settled_when_a_part_of_a_large_commit_has_failed() {
-    let (fake, broker) = Fake::start_with(|config| config.in_flight_bytes_max = 1024 * 1024);
-    let mut client = transactional(&broker).await;
-    client.publish("", "q", "work");
-    client.send(1, tx::Commit {});
-    client.expect::<tx::CommitOk>().await;
-    client.consume("q", "c").await;
-    let (work, _) = client.expect_delivery().await;
-    client.send(1, basic::Cancel { consumer_tag: short("c"), no_wait: false });
-    client.expect::<basic::CancelOk>().await;
-    for _ in 0..30 {
-        client.publish("", "q", &"x".repeat(100 * 1024));
+    for (format, text) in REJECTIONS {
+        let (_fake, broker) = Fake::start_in_with(format, |config| config.in_flight_bytes_max = 1024 * 1024);
+        let mut client = transactional(&broker).await;
+        declare_full(&mut client).await;
+        client.publish("", "q", "work");
+        client.send(1, tx::Commit {});
+        client.expect::<tx::CommitOk>().await;
+        client.consume("q", "c").await;
+        let (work, _) = client.expect_delivery().await;
+        client.send(1, basic::Cancel { consumer_tag: short("c"), no_wait: false });
+        client.expect::<basic::CancelOk>().await;
+        for _ in 0..30 {
+            client.publish("", "q", &"x".repeat(100 * 1024));
+        }
+        client.ack(work.delivery_tag, false);
+        client.publish("", "full", "m");
+        client.send(1, tx::Commit {});
+        client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
+        client.hang_up();
+        drop(client);
+        let mut other = Client::connect(&broker).await;
+        other.send(1, basic::Get { queue: short("q"), no_ack: true });
+        assert_eq!(other.hear().await.body, "work");
     }
-    client.ack(work.delivery_tag, false);
-    fake.reject_next(&[(0, 1)]);
-    client.send(1, tx::Commit {});
-    client.expect_channel_error(ReplyCode::PreconditionFailed, "partial tx completion").await;
-    client.hang_up();
-    drop(client);
-    let mut other = Client::connect(&broker).await;
-    other.send(1, basic::Get { queue: short("q"), no_ack: true });
-    assert_eq!(other.hear().await.body, "work");
 }

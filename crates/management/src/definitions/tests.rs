@@ -18,7 +18,7 @@ fn import(machine: &mut Machine, document: &Value) {
 }
 
 fn imported(document: &Value) -> Machine {
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     import(&mut machine, document);
     machine
 }

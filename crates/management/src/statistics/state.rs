@@ -438,7 +438,7 @@ mod tests {
     /// Returns metadata whose only queue is in that group.
     fn with_queue_in(group: u32) -> Machine {
         let queue = json!({"vhost": "/", "name": "q", "durable": true, "auto_delete": false, "arguments": {}});
-        let mut machine = Machine::new();
+        let mut machine = Machine::latest();
         for mut command in crate::fuzzing::commands(&json!({"vhosts": [{"name": "/"}], "queues": [queue]})).unwrap() {
             if let metadata::Command::DeclareQueue(declare) = &mut command {
                 declare.group = GroupId(group);
@@ -480,7 +480,7 @@ mod tests {
     #[test]
     fn a_group_whose_queues_are_deleted_is_not_waited_for() {
         let mut state = State { coverage: Coverage::of(&with_queue_in(2)), ..State::default() };
-        state.update(&Machine::new(), 1, 1, Own::default(), Vec::new());
+        state.update(&Machine::latest(), 1, 1, Own::default(), Vec::new());
         assert_eq!(state.coverage, Coverage::Complete);
     }
 

@@ -1,7 +1,6 @@
 //! Quotas: how they are set, exported and counted, and who sees their usage.
 
-use capabilities::DataFormat;
-use metadata::{Command, Quota};
+use metadata::Quota;
 use serde_json::{Value, json};
 
 use crate::{
@@ -12,12 +11,6 @@ use crate::{
 
 const PARAMETER: &str = "PUT /api/parameters/vhost-limits/x/limits";
 
-async fn with_quotas() -> Server {
-    let (fake, server) = site().await;
-    fake.change(Command::adopt(DataFormat::V4));
-    server
-}
-
 async fn ok(server: &Server, route: &str, body: Value) -> Value {
     let (status, answer) = call(server, route, &body).await;
     assert!(status < 300, "{route}: {status} {answer}");
@@ -26,7 +19,7 @@ async fn ok(server: &Server, route: &str, body: Value) -> Value {
 
 #[tokio::test]
 async fn every_quota_survives_an_export_and_an_import() {
-    let (old, new) = (with_quotas().await, with_quotas().await);
+    let ((_, old), (_, new)) = (site().await, site().await);
     let all: Value = Quota::all().map(Quota::as_str).zip(1..).collect();
     ok(&old, PARAMETER, json!({"value": all})).await;
     ok(&old, "PUT /api/users/u", json!({"tags": "", "password": "p", "limits": all})).await;
@@ -58,7 +51,7 @@ async fn declarations_count_against_the_calling_user() {
         ("max-exchanges", "PUT /api/stream/super-streams/%2F/s"),
         ("max-bindings", "PUT /api/stream/super-streams/%2F/s"),
     ] {
-        let (server, body) = (with_quotas().await, json!({"partitions": 1}));
+        let ((_fake, server), body) = (site().await, json!({"partitions": 1}));
         ok(&server, &format!("PUT /api/user-limits/guest/{quota}"), json!({"value": 1})).await;
         ok(&server, &format!("{route}topic"), body.clone()).await;
         let second = format!("{route}fanout");
@@ -71,7 +64,7 @@ async fn declarations_count_against_the_calling_user() {
 
 #[tokio::test]
 async fn usage_is_shown_to_the_tenant_and_to_monitoring() {
-    let server = with_quotas().await;
+    let (_fake, server) = site().await;
     ok(&server, "PUT /api/vhost-limits/%2F/max-exchanges", json!({"value": 5})).await;
     ok(&server, "PUT /api/vhost-limits/%2F/max-bindings", json!({"value": -1})).await;
     ok(&server, "PUT /api/user-limits/management%20%2F/max-channels", json!({"value": 7})).await;

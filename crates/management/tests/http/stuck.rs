@@ -28,7 +28,6 @@ struct Site {
 impl Site {
     async fn start() -> Self {
         let (fake, broker) = Fake::start();
-        fake.adopt_format_4();
         let server = start_broker(Arc::clone(&broker)).await;
         declare(&server, "dead", json!({})).await;
         Site { fake, broker, server }

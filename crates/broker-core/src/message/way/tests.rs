@@ -28,7 +28,7 @@ fn text(text: &'static str) -> FieldValue {
 impl Site {
     /// Topic exchange `orders` with queues `eu`, `new` and the alternate exchange `rest`; `rest` leads to the queue `rest`.
     fn new() -> Self {
-        let mut site = Site(Machine::new());
+        let mut site = Site(Machine::latest());
         let password = PasswordHash { algorithm: HashAlgorithm::Sha256, salted: Bytes::from_static(&[0; 36]) };
         let (user, defaults) = (s("guest"), VhostDefaults::default());
         site.apply(Command::Bootstrap(Bootstrap { vhost: VHOST, user, password, defaults }));

@@ -132,8 +132,7 @@ async fn a_browser_reads_all_pages_and_leaves_the_queue_alone() {
 
 #[tokio::test]
 async fn a_queue_keeps_the_messages_that_a_selector_skips() {
-    let (fake, _broker, mut client, mut peer) = start().await;
-    fake.adopt_format_4();
+    let (_fake, _broker, mut client, mut peer) = start().await;
     let sender = peer.sender(target("/queues/q")).await;
     for n in 0..3 {
         peer.transfer(sender, numbered(n), None);

@@ -1,7 +1,6 @@
 //! Link credit: exact, lowered, drained and echoed, also across a change of leader.
 
 use amqp10_codec::{Attach, Outcome, Role, SenderSettleMode};
-use capabilities::DataFormat;
 
 use super::{Peer, data, filter, peer::Received, source, start, target};
 use crate::{
@@ -78,8 +77,7 @@ async fn an_echo_reports_the_messages_that_wait() {
 #[tokio::test(start_paused = true)]
 async fn the_reserve_of_a_link_returns_unmarked_at_a_pause_or_a_detach() {
     for detaches in [false, true] {
-        let (fake, _broker, mut client, mut peer) = start().await;
-        fake.change(metadata::Command::adopt(DataFormat::V4));
+        let (_fake, _broker, mut client, mut peer) = start().await;
         fill(&mut client, 364);
         let link = peer.receiver(source("/queues/q")).await;
         for _ in 0..3 {

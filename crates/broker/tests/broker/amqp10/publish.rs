@@ -12,7 +12,7 @@ use crate::{client::Client, fake::Fake, history::bind, log::Log};
 
 #[tokio::test]
 async fn links_are_refused_until_the_cluster_has_data_format_3() {
-    let (_fake, broker) = Fake::start();
+    let (_fake, broker) = Fake::start_in(DataFormat::V2);
     let mut peer = Peer::connect(&broker).await;
     let link = peer.sender(target("/exchanges/amq.direct")).await;
     assert_eq!(peer.condition(link).unwrap(), "amqp:precondition-failed");
@@ -249,7 +249,6 @@ async fn routing_keys_that_do_not_fit_the_memory_are_refused() {
 /// Returns 20 links to an exchange with the queues `a`, `b` and `c`. One message is all that may be in flight.
 async fn links_with_little_room() -> (Arc<Fake>, Client, Peer, Vec<u32>) {
     let (fake, broker) = Fake::start_with(|config| config.in_flight_bytes_max = 100);
-    fake.change(metadata::Command::adopt(DataFormat::V3));
     let mut client = Client::connect(&broker).await;
     for queue in ["a", "b", "c"] {
         client.declare(queue).await;

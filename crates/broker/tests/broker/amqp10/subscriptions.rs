@@ -94,9 +94,8 @@ async fn a_refused_subscription_leaves_no_queue() {
 }
 
 #[tokio::test]
-async fn a_durable_subscriber_takes_over_from_another_connection_but_not_from_its_own() {
-    let (fake, broker, _client, mut peer) = start().await;
-    fake.change(metadata::Command::adopt(DataFormat::V4));
+async fn in_data_format_4_a_durable_subscriber_takes_over_at_once_but_not_from_its_own_connection() {
+    let (_fake, broker, _client, mut peer) = super::start_in(DataFormat::V4).await;
     let old = peer.named_receiver("s", durable("n >= 0")).await;
     publish(&mut peer, 0..1).await;
     assert_eq!(peer.bodies(old, 5).await, ["0"]);
@@ -110,12 +109,19 @@ async fn a_durable_subscriber_takes_over_from_another_connection_but_not_from_it
 }
 
 #[tokio::test]
+async fn a_durable_subscriber_does_not_contest_its_own_connection() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let first = peer.named_receiver("s", durable("n >= 0")).await;
+    let second = peer.named_receiver("s", durable("n >= 0")).await;
+    assert_eq!((peer.condition(first), peer.condition(second).unwrap().as_str()), (None, "amqp:resource-locked"));
+}
+
+#[tokio::test]
 async fn only_a_subscriber_that_does_not_answer_loses_its_subscription() {
     for (answers, seconds, of_first, of_second) in
         [(true, 12, None, Some("amqp:resource-locked")), (false, 11, Some("amqp:link:stolen"), None)]
     {
-        let (fake, broker, _client, mut peer) = start().await;
-        fake.adopt_latest_format();
+        let (_fake, broker, _client, mut peer) = start().await;
         peer.answers_echo = answers;
         let first = peer.named_receiver("s", durable("n >= 0")).await;
         publish(&mut peer, 0..1).await;
@@ -138,8 +144,7 @@ async fn only_a_subscriber_that_does_not_answer_loses_its_subscription() {
 
 #[tokio::test]
 async fn a_declined_message_stays_only_where_another_link_can_get_it() {
-    let (fake, _broker, _client, mut peer) = start().await;
-    fake.adopt_latest_format();
+    let (_fake, _broker, _client, mut peer) = start().await;
     let declined = amqp10_codec::Modified { undeliverable_here: true, ..Default::default() };
     let shared = Source { capabilities: symbols(&["topic", "shared"]), ..durable("n >= 0") };
     for (name, source, left) in [("own", durable("n >= 0"), 0), ("shared", shared, 1)] {

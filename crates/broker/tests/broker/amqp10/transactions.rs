@@ -75,8 +75,22 @@ async fn a_message_that_cannot_be_published_rolls_all_back() {
 }
 
 #[tokio::test]
-async fn nothing_is_settled_when_the_messages_of_a_commit_may_be_lost() {
+async fn a_commit_without_an_answer_closes_the_connection() {
     let (fake, _broker, mut client, mut peer) = start().await;
+    let (coordinator, sender) = (peer.sender(Coordinator::default()).await, peer.sender(target("/queues/q")).await);
+    let txn = declare(&mut peer, coordinator).await;
+    peer.transfer(sender, data("output"), Some(within(&txn, None)));
+    fake.hold();
+    peer.transfer(coordinator, discharge(&txn, false), None);
+    fake.fail_held();
+    peer.sync().await;
+    assert_eq!(peer.error.as_ref().unwrap().condition.to_string(), "amqp:connection:forced");
+    assert_eq!(ready(&mut client).await, 0);
+}
+
+#[tokio::test]
+async fn before_data_format_4_nothing_is_settled_when_the_messages_of_a_commit_may_be_lost() {
+    let (fake, _broker, mut client, mut peer) = super::start_in(DataFormat::V3).await;
     client.publish("", "q", "input");
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
     let sender = peer.sender(target("/queues/q")).await;
@@ -136,8 +150,7 @@ async fn an_anonymous_producer_of_jms_declares_its_queue_in_and_outside_a_transa
 
 #[tokio::test]
 async fn the_transactions_of_one_coordinator_end_independently() {
-    let (fake, _broker, mut client, mut peer) = start().await;
-    fake.change(metadata::Command::adopt(DataFormat::V4));
+    let (_fake, _broker, mut client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
     let (good, bad) = (declare(&mut peer, coordinator).await, declare(&mut peer, coordinator).await);
     peer.transfer(link, addressed("/queues/q"), Some(within(&good, None)));
@@ -152,7 +165,6 @@ async fn the_transactions_of_one_coordinator_end_independently() {
 #[tokio::test]
 async fn a_commit_is_whole_although_its_connection_ends_before_the_answer() {
     let (fake, _broker, mut client, mut peer) = start().await;
-    fake.change(metadata::Command::adopt(DataFormat::V4));
     client.publish("", "q", "input");
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
     let sender = peer.sender(target("out")).await;

@@ -9,12 +9,6 @@ use replication::Sessions as _;
 
 use super::*;
 
-fn start() -> (Arc<Fake>, Arc<Broker>) {
-    let (fake, broker) = Fake::start();
-    fake.adopt_format_4();
-    (fake, broker)
-}
-
 fn named(id: &'static str) -> Connect {
     Connect { client_id: id.into(), ..persistent(Version::V5) }
 }
@@ -31,7 +25,7 @@ fn payloads(packets: Vec<Packet>) -> Vec<Bytes> {
 #[tokio::test(start_paused = true)]
 async fn a_connect_waits_until_the_last_connection_has_read_its_socket() {
     for (disconnects, expected) in [(true, &["last", "next"][..]), (false, &["last", "will", "next"])] {
-        let (_fake, broker) = start();
+        let (_fake, broker) = Fake::start();
         let mut watcher = connect(&broker, named("watcher")).await;
         watcher.ask(&subscribe("a/b", Qos::AtMostOnce)).await;
         let will = Will {
@@ -57,7 +51,7 @@ async fn a_connect_waits_until_the_last_connection_has_read_its_socket() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stuck_connection_loses_its_client_id_to_the_last_connect_five_seconds_after_the_first() {
-    let (fake, broker) = start();
+    let (fake, broker) = Fake::start();
     let mut old = connect(&broker, named("c")).await;
     let mut waiting = Vec::new();
     for _ in 0..2 {
@@ -74,7 +68,7 @@ async fn a_stuck_connection_loses_its_client_id_to_the_last_connect_five_seconds
 
 #[tokio::test(start_paused = true)]
 async fn a_waiting_connect_survives_a_move_of_the_state_queue() {
-    let (fake, broker) = start();
+    let (fake, broker) = Fake::start();
     let mut old = connect(&broker, named("c")).await;
     let mut new = Peer::open(&broker, Config::default(), named("c"));
     assert_eq!(new.take().await, []);
@@ -91,7 +85,7 @@ async fn a_waiting_connect_survives_a_move_of_the_state_queue() {
 #[tokio::test]
 async fn filters_beyond_a_quota_take_no_commits() {
     for (tenant, suffix) in crate::quotas::SCOPES {
-        let (fake, broker) = start();
+        let (fake, broker) = Fake::start();
         crate::quotas::set(&fake, tenant, &format!("max-bindings{suffix}"), Some(250));
         let mut peer = connect(&broker, named("c")).await;
         let before = fake.proposed();
@@ -105,7 +99,7 @@ async fn filters_beyond_a_quota_take_no_commits() {
 
 #[tokio::test]
 async fn five_hundred_filters_take_two_commits_and_each_gets_its_own_result() {
-    let (fake, broker) = start();
+    let (fake, broker) = Fake::start();
     let mut peer = connect(&broker, named("c")).await;
     for topic in ["t/7", "t/400"] {
         peer.ask(&Packet::Publish(Publish { retain: true, topic: topic.into(), ..message(Qos::AtLeastOnce, topic) }))
@@ -130,7 +124,7 @@ async fn five_hundred_filters_take_two_commits_and_each_gets_its_own_result() {
 
 #[tokio::test]
 async fn a_resumed_session_follows_the_present_settings() {
-    let (_fake, broker) = start();
+    let (_fake, broker) = Fake::start();
     for (session_expiry_s_max, most, expires_ms) in [(8, 5, Some(8000)), (60, 9, Some(60_000)), (u32::MAX, 0, None)] {
         let config = Config { session_expiry_s_max, session_messages_max: NonZeroU64::new(most), ..Config::default() };
         let (mut peer, _) = Peer::connect(&broker, config, named("c")).await;
@@ -145,7 +139,7 @@ async fn a_resumed_session_follows_the_present_settings() {
 #[tokio::test]
 async fn an_offline_session_keeps_its_newest_messages_above_qos_0() {
     for (subscribed, expected) in [(Qos::AtLeastOnce, &["2", "3"][..]), (Qos::AtMostOnce, &[])] {
-        let (_fake, broker) = start();
+        let (_fake, broker) = Fake::start();
         let config = || Config { session_messages_max: NonZeroU64::new(2), queues_qos0: false, ..Config::default() };
         let (mut device, _) = Peer::connect(&broker, config(), named("c")).await;
         device.ask(&subscribe("a/b", subscribed)).await;
@@ -162,7 +156,7 @@ async fn an_offline_session_keeps_its_newest_messages_above_qos_0() {
 
 #[tokio::test]
 async fn a_shared_subscription_ends_with_its_last_session() {
-    let (_fake, broker) = start();
+    let (_fake, broker) = Fake::start();
     for id in ["a", "b", "c"] {
         let mut member = connect(&broker, named(id)).await;
         member.ask(&subscribe("$share/g/a/b", Qos::AtLeastOnce)).await;

@@ -8,8 +8,6 @@ use auth::{
     Access::{Configure, Read, Write},
     Kind::{Exchange, Queue},
 };
-use capabilities::DataFormat;
-use metadata::Command;
 
 use super::{
     Right::{self, Any, Of, Topic},
@@ -81,7 +79,6 @@ const REFUSED: &str = "amqp:unauthorized-access";
 /// Returns whether the act succeeds. If it does not, that must be for want of a right.
 async fn is_allowed(act: Act, rights: &[Right]) -> bool {
     let (fake, broker) = site().await;
-    fake.change(Command::adopt(DataFormat::V3));
     give(&fake, rights);
     let mut peer = Peer::log_in(&broker, "app", "pw", "c").await;
     let durable =

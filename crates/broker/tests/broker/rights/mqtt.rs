@@ -4,8 +4,6 @@ use auth::{
     Access::{Configure, Read, Write},
     Kind::{Exchange, Queue},
 };
-use capabilities::DataFormat;
-use metadata::Command;
 use mqtt_codec::{Ack, Connect, Packet, Publish, Qos, Reason, Version, Will};
 use protocol_mqtt::Config;
 
@@ -62,7 +60,6 @@ const fn subscribing(queue: &'static str, key: &'static str) -> [Right; 5] {
 /// Returns the first error code that the client gets.
 async fn refusal(act: Act, rights: &[Right]) -> Option<Reason> {
     let (fake, broker) = site().await;
-    fake.change(Command::adopt(DataFormat::V3));
     give(&fake, rights);
     let config = || Config { exchange: short("t"), ..Config::default() };
     if matches!(act, Act::Resume | Act::Discard) {

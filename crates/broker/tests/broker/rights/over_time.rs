@@ -8,7 +8,6 @@ use amqp_codec::{
 };
 use amqp10_codec::{Durability, ExpiryPolicy, Source};
 use broker::Broker;
-use capabilities::DataFormat;
 use metadata::{Command, SetTopicPermissions, TopicPermissions};
 use mqtt_codec::{Connect, Packet, Qos, Version};
 use types::{FieldTable, FieldValue};
@@ -122,11 +121,9 @@ impl Subscriber {
     }
 }
 
-/// Starts a broker in data format 4, where `app` may use all names, and the topics below `a`.
+/// Starts a broker where `app` may use all names, and the topics below `a`.
 pub(super) async fn start() -> (Arc<Fake>, Arc<Broker>) {
     let (fake, broker) = site().await;
-    fake.change(Command::adopt(DataFormat::V3));
-    fake.adopt_format_4();
     permit(&fake, "/", [".*"; 3].map(str::to_owned));
     permit_topics(&fake, "app", r"^a\.");
     (fake, broker)

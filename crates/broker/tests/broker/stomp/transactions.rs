@@ -40,10 +40,10 @@ async fn only_a_successful_commit_acknowledges() {
 
 #[tokio::test]
 async fn a_commit_that_a_queue_rejects_fails() {
-    let (fake, _broker, _, mut peer) = start().await;
-    fake.reject_next(&[(0, 1)]);
-    let frames = format!("BEGIN transaction:t; {SEND} transaction:t; COMMIT transaction:t receipt:1");
-    assert_eq!(peer.ask(&frames).await, "ERROR precondition_failed 1");
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    crate::transactions::declare_full(&mut client).await;
+    let frames = "BEGIN transaction:t; SEND destination:/amq/queue/full transaction:t; COMMIT transaction:t receipt:1";
+    assert_eq!(peer.ask(frames).await, "ERROR precondition_failed 1");
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use test_streams::{Code, Entry, Error, Request};
 
-use super::{Client, Format, Link, connect, content, declare_publisher, expect_confirm, send, start};
+use super::{Client, Link, connect, content, declare_publisher, expect_confirm, send, start};
 
 /// Puts the size before a frame's content.
 fn frame(content: &[u8]) -> Vec<u8> {
@@ -17,7 +17,7 @@ async fn expect_closed(client: &mut Client, what: &str, expected: Code) {
 
 #[tokio::test(start_paused = true)]
 async fn a_bad_frame_closes_its_connection_and_nothing_behind_it_counts() {
-    let (_fake, broker, mut bystander) = start(Format::Three).await;
+    let (_fake, broker, mut bystander) = start().await;
     let publish = |entry| Request::Publish { publisher: 0, entries: &[entry] }.encode(0).to_vec();
     // Each is an id and a compressed sub-entry that claims 65,535 messages in no bytes.
     let sub_entries = [&[0_u8; 8][..], &[0x90, 0xff, 0xff], &[0; 8]].concat().repeat(5);
@@ -45,7 +45,7 @@ async fn a_bad_frame_closes_its_connection_and_nothing_behind_it_counts() {
 
 #[tokio::test(start_paused = true)]
 async fn frames_before_the_login_have_a_lower_limit() {
-    let (_fake, broker, _) = start(Format::Three).await;
+    let (_fake, broker, _) = start().await;
     for bytes in [(64 * 1024 + 1_u32).to_be_bytes().to_vec(), b"AMQP\0\0\x09\x01".to_vec()] {
         let mut client = Client::new(Link::open(&broker));
         client.transport.write(&bytes).unwrap();
@@ -55,7 +55,7 @@ async fn frames_before_the_login_have_a_lower_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn a_frame_may_arrive_byte_by_byte() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     declare_publisher(&mut client, "").await;
     let bytes = Request::Publish { publisher: 0, entries: &[Entry::new(1, "slow")] }.encode(0);
     bytes.chunks(1).for_each(|byte| client.transport.write(byte).unwrap());

@@ -7,7 +7,7 @@ use capabilities::DataFormat;
 use metadata::Command;
 use test_streams::{Code, Error, Frame, Request, Start};
 
-use super::{Client, FORMATS, Format, STREAM, code, connect, expect_nothing, messages, publish, start, subscription};
+use super::{Client, FORMATS, STREAM, code, connect, expect_nothing, messages, publish, start_in, subscription};
 
 const SINGLE: (&str, &str) = ("single-active-consumer", "true");
 
@@ -33,7 +33,7 @@ async fn activate(client: &mut Client, start: Option<Start>) {
 #[tokio::test(start_paused = true)]
 async fn the_oldest_member_is_active_and_the_next_follows_when_it_leaves() {
     for format in FORMATS {
-        let (_fake, broker, _) = start(format).await;
+        let (_fake, broker, _) = start_in(format).await;
         publish(&broker, &[&[1], &[2], &[3]]).await;
         let mut first = join(&broker, "app").await;
         let mut second = join(&broker, "app").await;
@@ -59,7 +59,7 @@ async fn the_oldest_member_is_active_and_the_next_follows_when_it_leaves() {
 #[tokio::test(start_paused = true)]
 async fn a_group_needs_a_name_and_is_independent_of_other_groups() {
     for format in FORMATS {
-        let (_fake, broker, mut client) = start(format).await;
+        let (_fake, broker, mut client) = start_in(format).await;
         assert_eq!(code(&mut client, subscription(Start::First, 1, &[SINGLE])).await, Code::PreconditionFailed);
         for mut member in [join(&broker, "a").await, join(&broker, "b").await].into_iter().rev() {
             expect_update(&mut member, true).await;
@@ -70,7 +70,7 @@ async fn a_group_needs_a_name_and_is_independent_of_other_groups() {
 #[tokio::test(start_paused = true)]
 async fn a_member_that_does_not_answer_loses_its_connection_to_the_next() {
     for format in FORMATS {
-        let (_fake, broker, _) = start(format).await;
+        let (_fake, broker, _) = start_in(format).await;
         let mut silent = join(&broker, "app").await;
         let mut next = join(&broker, "app").await;
         expect_update(&mut silent, true).await;
@@ -83,7 +83,7 @@ async fn a_member_that_does_not_answer_loses_its_connection_to_the_next() {
 #[tokio::test(start_paused = true)]
 async fn in_the_second_partition_the_second_member_takes_over_once_the_first_has_stopped() {
     for format in FORMATS {
-        let (_fake, broker, mut first) = start(format).await;
+        let (_fake, broker, mut first) = start_in(format).await;
         first.call(Request::Delete { stream: STREAM }).await.unwrap();
         let create = Request::CreateSuperStream { name: "orders", partitions: &["zero", STREAM], keys: &["0", "1"] };
         first.call(create).await.unwrap();
@@ -105,12 +105,12 @@ async fn in_the_second_partition_the_second_member_takes_over_once_the_first_has
 
 #[tokio::test(start_paused = true)]
 async fn members_from_before_and_after_the_switch_of_the_format_are_one_group() {
-    let (fake, broker, _) = start(Format::Two).await;
+    let (fake, broker, _) = start_in(DataFormat::V2).await;
     let mut active = join(&broker, "app").await;
     let mut waiting = join(&broker, "app").await;
     activate(&mut active, None).await;
     expect_nothing(&mut active).await;
-    fake.change(Command::adopt(DataFormat::V3));
+    fake.change(Command::adopt(DataFormat::LATEST));
     let mut late = join(&broker, "app").await;
     publish(&broker, &[&[1]]).await;
     assert_eq!(messages(&mut active).await, "0=1");

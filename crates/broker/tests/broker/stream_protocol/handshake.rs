@@ -9,7 +9,7 @@ use test_streams::{Code, Content, Error, Frame, Request};
 use tokio::time::Instant;
 
 use super::{
-    Client, Format, Link, code, connect, connect_app, declare_publisher, expect_confirm, expect_nothing, send,
+    Client, Link, code, connect, connect_app, declare_publisher, expect_confirm, expect_nothing, send,
     server::{LOOPBACK, config},
     start,
 };
@@ -213,7 +213,7 @@ async fn connection_limits_count_the_clients_of_both_protocols() {
 
 #[tokio::test(start_paused = true)]
 async fn close_is_answered_after_the_last_confirm() {
-    let (fake, _broker, mut client) = start(Format::Three).await;
+    let (fake, _broker, mut client) = start().await;
     declare_publisher(&mut client, "").await;
     fake.hold();
     send(&mut client, &[1]);

@@ -4,11 +4,11 @@ use test_streams::{Error, Frame, Request, Start};
 use tokio::time::sleep;
 use types::FieldValue;
 
-use super::{Format, QUIET, STREAM, declare_publisher, expect_confirm, messages, publish, send, start, subscription};
+use super::{QUIET, STREAM, declare_publisher, expect_confirm, messages, publish, send, start, subscription};
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_is_listed_until_an_operator_closes_it() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     let listed = broker.list_connections().await;
     let [connection] = &listed[..] else { panic!("{listed:?}") };
     assert_eq!(connection.protocol, "stream");
@@ -27,7 +27,7 @@ async fn a_connection_is_listed_until_an_operator_closes_it() {
 
 #[tokio::test(start_paused = true)]
 async fn a_publisher_is_listed_with_its_unconfirmed_messages() {
-    let (fake, broker, mut client) = start(Format::Three).await;
+    let (fake, broker, mut client) = start().await;
     let listed = broker.clients().remove(0);
     declare_publisher(&mut client, "app").await;
     let publisher = listed.stream_publishers().remove(0);
@@ -45,7 +45,7 @@ async fn a_publisher_is_listed_with_its_unconfirmed_messages() {
 
 #[tokio::test(start_paused = true)]
 async fn a_subscription_is_listed_with_its_credit_and_its_position() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     let listed = broker.clients().remove(0);
     publish(&broker, &[&[1, 2], &[3]]).await;
     client.call(subscription(Start::First, 1, &[])).await.unwrap();
@@ -61,7 +61,7 @@ async fn a_subscription_is_listed_with_its_credit_and_its_position() {
 
 #[tokio::test(start_paused = true)]
 async fn a_member_of_a_group_is_listed_as_active_once_it_has_answered() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     let listed = broker.clients().remove(0);
     client.call(subscription(Start::First, 1, &[("single-active-consumer", "true"), ("name", "app")])).await.unwrap();
     let Ok(Frame::ConsumerUpdate { correlation, .. }) = client.expect().await else { panic!("no update") };

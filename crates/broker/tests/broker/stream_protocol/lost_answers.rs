@@ -2,11 +2,11 @@
 
 use broker::stream_admin::{EntryKind, Key, Name};
 
-use super::{Format, STREAM, declare_publisher, expect_confirm, expect_nothing, expect_unavailable, send, start};
+use super::{STREAM, declare_publisher, expect_confirm, expect_nothing, expect_unavailable, send, start};
 
 #[tokio::test(start_paused = true)]
 async fn a_chunk_without_an_answer_is_confirmed_only_if_the_stream_has_its_id() {
-    let (fake, broker, mut client) = start(Format::Three).await;
+    let (fake, broker, mut client) = start().await;
     let stream = broker.read_metadata().queue(b"/", STREAM.as_bytes()).unwrap().id;
     declare_publisher(&mut client, "app").await;
     fake.hold();

@@ -8,7 +8,7 @@ use metadata::Command;
 use test_streams::{Code, Content, Error, Frame, Request};
 use tokio::time::sleep;
 
-use super::{Client, FORMATS, Format, QUIET, STREAM, code, connect, content, expect_nothing, publish, start};
+use super::{Client, FORMATS, QUIET, STREAM, code, connect, content, expect_nothing, publish, start, start_in};
 use crate::client::short;
 
 fn store(client: &mut Client, name: &str, offset: u64) {
@@ -28,7 +28,7 @@ async fn query_later(broker: &Arc<Broker>, name: &str) -> Option<u64> {
 #[tokio::test(start_paused = true)]
 async fn the_last_stored_offset_counts_and_takes_no_offset_of_the_stream() {
     for format in FORMATS {
-        let (_fake, broker, mut client) = start(format).await;
+        let (_fake, broker, mut client) = start_in(format).await;
         assert_eq!(query(&mut client, "app").await, None);
         for offset in [7, 0, 1 << 62, 3] {
             store(&mut client, "app", offset);
@@ -42,7 +42,7 @@ async fn the_last_stored_offset_counts_and_takes_no_offset_of_the_stream() {
 #[tokio::test(start_paused = true)]
 async fn an_offset_belongs_to_one_name_and_one_stream_and_is_no_publishing_id() {
     for format in FORMATS {
-        let (_fake, _broker, mut client) = start(format).await;
+        let (_fake, _broker, mut client) = start_in(format).await;
         client.call(Request::Create { stream: "other", arguments: &[] }).await.unwrap();
         store(&mut client, "app", 7);
         assert_eq!(query(&mut client, "ap").await, None);
@@ -56,7 +56,7 @@ async fn an_offset_belongs_to_one_name_and_one_stream_and_is_no_publishing_id() 
 #[tokio::test(start_paused = true)]
 async fn a_query_waits_for_the_offsets_before_it() {
     for format in FORMATS {
-        let (fake, _broker, mut client) = start(format).await;
+        let (fake, _broker, mut client) = start_in(format).await;
         store(&mut client, "app", 1);
         assert_eq!(query(&mut client, "app").await, Some(1));
         fake.hold();
@@ -71,11 +71,11 @@ async fn a_query_waits_for_the_offsets_before_it() {
 
 #[tokio::test(start_paused = true)]
 async fn offsets_from_before_the_switch_of_the_format_can_be_read_and_replaced() {
-    let (fake, broker, mut client) = start(Format::Two).await;
+    let (fake, broker, mut client) = start_in(DataFormat::V2).await;
     store(&mut client, "kept", 1);
     store(&mut client, "replaced", 9);
     assert_eq!(query(&mut client, "replaced").await, Some(9));
-    fake.change(Command::adopt(DataFormat::V3));
+    fake.change(Command::adopt(DataFormat::LATEST));
     store(&mut client, "replaced", 2);
     store(&mut client, "new", 3);
     for (name, offset) in [("kept", 1), ("replaced", 2), ("new", 3)] {
@@ -86,7 +86,7 @@ async fn offsets_from_before_the_switch_of_the_format_can_be_read_and_replaced()
 #[tokio::test(start_paused = true)]
 async fn the_last_offsets_of_a_lost_connection_are_stored() {
     for format in FORMATS {
-        let (fake, broker, mut client) = start(format).await;
+        let (fake, broker, mut client) = start_in(format).await;
         fake.hold();
         // Its response cannot be sent, so the server notices the loss with the offsets still unread.
         client.send(Request::QueryOffset { name: "a", stream: STREAM }).unwrap();
@@ -101,7 +101,7 @@ async fn the_last_offsets_of_a_lost_connection_are_stored() {
 
 #[tokio::test(start_paused = true)]
 async fn after_an_operator_has_closed_a_connection_only_its_offsets_count() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     assert_eq!(broker.close_connections_of_user(&short("guest"), "maintenance"), 1);
     assert_eq!(client.expect().await, Err(Error::Lost), "without Close, so that the client connects again");
     client.send(Request::Delete { stream: STREAM }).unwrap();
@@ -112,7 +112,7 @@ async fn after_an_operator_has_closed_a_connection_only_its_offsets_count() {
 
 #[tokio::test(start_paused = true)]
 async fn an_offset_behind_a_bad_frame_does_not_count() {
-    let (_fake, broker, client) = start(Format::Three).await;
+    let (_fake, broker, client) = start().await;
     let offset = Request::StoreOffset { name: "app", stream: STREAM, offset: 4 }.encode(0);
     client.transport.write(&[&[0_u8; 4][..], &offset].concat()).unwrap();
     drop(client);
@@ -127,7 +127,7 @@ async fn statistics_follow_publishes_and_retention() {
         ["first_chunk_id", "committed_chunk_id", "committed_offset"].map(|name| stats[name])
     }
     for format in FORMATS {
-        let (fake, broker, mut client) = start(format).await;
+        let (fake, broker, mut client) = start_in(format).await;
         client.call(Request::Delete { stream: STREAM }).await.unwrap();
         client.call(Request::Create { stream: STREAM, arguments: &[("max-age", "10s")] }).await.unwrap();
         assert_eq!(stats(&mut client).await, [-1; 3]);

@@ -5,8 +5,8 @@ use metadata::Command;
 use test_streams::{Code, Entry, Frame, Request};
 
 use super::{
-    Client, FORMATS, Format, STREAM, code, connect, content, declare_publisher, expect_confirm, expect_nothing,
-    expect_unavailable, publish, send, start,
+    Client, FORMATS, STREAM, code, connect, content, declare_publisher, expect_confirm, expect_nothing,
+    expect_unavailable, publish, send, start, start_in,
 };
 use crate::quotas;
 
@@ -22,7 +22,7 @@ async fn send_confirmed(client: &mut Client, ids: &[u64]) {
 #[tokio::test(start_paused = true)]
 async fn a_message_is_confirmed_when_its_group_has_applied_it() {
     for format in FORMATS {
-        let (fake, broker, mut client) = start(format).await;
+        let (fake, broker, mut client) = start_in(format).await;
         declare_publisher(&mut client, "").await;
         fake.hold();
         send(&mut client, &[1, 2]);
@@ -41,7 +41,7 @@ async fn a_message_is_confirmed_when_its_group_has_applied_it() {
 #[tokio::test(start_paused = true)]
 async fn each_message_of_a_sub_entry_has_an_offset_and_all_share_one_id() {
     for format in FORMATS {
-        let (_fake, broker, mut client) = start(format).await;
+        let (_fake, broker, mut client) = start_in(format).await;
         declare_publisher(&mut client, "app").await;
         let entries = [Entry { id: 5, filter: None, bodies: vec!["a".into(), "b".into()] }, Entry::new(6, "c")];
         for _ in 0..2 {
@@ -54,7 +54,7 @@ async fn each_message_of_a_sub_entry_has_an_offset_and_all_share_one_id() {
 
 #[tokio::test(start_paused = true)]
 async fn ids_and_names_of_publishers_are_checked() {
-    let (_fake, _broker, mut client) = start(Format::Three).await;
+    let (_fake, _broker, mut client) = start().await;
     declare_publisher(&mut client, "app").await;
     let (longest, too_long) = ("n".repeat(256), "n".repeat(257));
     for (id, name, stream, expected) in [
@@ -76,7 +76,7 @@ async fn ids_and_names_of_publishers_are_checked() {
 #[tokio::test(start_paused = true)]
 async fn a_named_publishers_duplicates_are_confirmed_and_not_stored() {
     for format in FORMATS {
-        let (_fake, broker, mut client) = start(format).await;
+        let (_fake, broker, mut client) = start_in(format).await;
         assert_eq!(publishing_id(&mut client, "app").await, 0);
         declare_publisher(&mut client, "app").await;
         send_confirmed(&mut client, &[0, 1, 5]).await;
@@ -93,7 +93,7 @@ async fn a_named_publishers_duplicates_are_confirmed_and_not_stored() {
 #[tokio::test(start_paused = true)]
 async fn publishers_with_other_names_or_none_are_not_deduplicated() {
     for format in FORMATS {
-        let (_fake, broker, _) = start(format).await;
+        let (_fake, broker, _) = start_in(format).await;
         for name in ["a", "b"] {
             let mut client = connect(&broker).await;
             declare_publisher(&mut client, name).await;
@@ -107,7 +107,7 @@ async fn publishers_with_other_names_or_none_are_not_deduplicated() {
 #[tokio::test(start_paused = true)]
 async fn after_a_failed_chunk_no_later_id_is_stored_so_that_a_resend_loses_nothing() {
     for format in FORMATS {
-        let (fake, broker, mut client) = start(format).await;
+        let (fake, broker, mut client) = start_in(format).await;
         declare_publisher(&mut client, "app").await;
         fake.hold();
         for id in [1, 2] {
@@ -125,14 +125,14 @@ async fn after_a_failed_chunk_no_later_id_is_stored_so_that_a_resend_loses_nothi
 
 #[tokio::test(start_paused = true)]
 async fn deduplication_continues_across_the_switch_of_the_format() {
-    let (fake, broker, mut staying) = start(Format::Two).await;
+    let (fake, broker, mut staying) = start_in(DataFormat::V2).await;
     let mut returning = connect(&broker).await;
     declare_publisher(&mut staying, "staying").await;
     declare_publisher(&mut returning, "returning").await;
     send_confirmed(&mut staying, &[1]).await;
     send_confirmed(&mut returning, &[11]).await;
     drop(returning);
-    fake.change(Command::adopt(DataFormat::V3));
+    fake.change(Command::adopt(DataFormat::LATEST));
     let mut returning = connect(&broker).await;
     assert_eq!(publishing_id(&mut returning, "returning").await, 11);
     declare_publisher(&mut returning, "returning").await;
@@ -144,7 +144,7 @@ async fn deduplication_continues_across_the_switch_of_the_format() {
 
 #[tokio::test(start_paused = true)]
 async fn an_alarm_holds_publishes_back_and_lets_consumers_read() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     declare_publisher(&mut client, "").await;
     send_confirmed(&mut client, &[1]).await;
     broker.set_alarm(Some("low on disk"));
@@ -159,7 +159,7 @@ async fn an_alarm_holds_publishes_back_and_lets_consumers_read() {
 
 #[tokio::test(start_paused = true)]
 async fn filter_values_count_as_stored_bytes() {
-    let (fake, _broker, mut client) = start(Format::Three).await;
+    let (fake, _broker, mut client) = start().await;
     quotas::set(&fake, quotas::VHOST, "max-stored-bytes", Some(10_000));
     declare_publisher(&mut client, "").await;
     let entry = Entry { filter: Some("f".repeat(20_000)), ..Entry::new(1, "m") };

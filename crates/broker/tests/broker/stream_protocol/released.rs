@@ -13,7 +13,7 @@ use test_streams::{Content, Error, Frame, Request, Start};
 use tokio::time::{sleep, sleep_until};
 
 use super::{
-    Client, Format, Link, QUIET, STREAM, declare_publisher, expect_confirm, messages, send,
+    Client, Link, QUIET, STREAM, declare_publisher, expect_confirm, messages, send,
     server::{LOOPBACK, Socket},
     start, subscription,
 };
@@ -104,7 +104,7 @@ impl Server {
 
 #[tokio::test(start_paused = true)]
 async fn the_released_session_serves_a_client_from_its_login_to_its_last_offset() {
-    let (_fake, broker, mut other) = start(Format::Three).await;
+    let (_fake, broker, mut other) = start().await;
     let shutdown = Shutdown::new();
     let mut client = Client::new(Server::accept(&broker, shutdown.clone()));
     client.call(Request::SaslAuthenticate { mechanism: "PLAIN", response: "\0guest\0guest" }).await.unwrap();

@@ -7,8 +7,8 @@ use test_streams::{Code, Content, Request, Start};
 use tokio::time::sleep;
 
 use super::{
-    Format, QUIET, STREAM, code, connect_app, content, declare_publisher, expect_confirm, expect_nothing,
-    expect_unavailable, messages, permit, publish, send, start, subscription,
+    QUIET, STREAM, code, connect_app, content, declare_publisher, expect_confirm, expect_nothing, expect_unavailable,
+    messages, permit, publish, send, start, subscription,
 };
 
 type Right = (Access, &'static str);
@@ -46,7 +46,7 @@ const TABLE: &[(Request<'static>, &[Right])] = &[
 
 /// Returns whether a user with the rights for which `has` holds may make the request.
 async fn is_allowed(request: Request<'_>, has: impl Fn(Right) -> bool) -> bool {
-    let (fake, broker, mut guest) = start(Format::Three).await;
+    let (fake, broker, mut guest) = start().await;
     guest.call(Request::CreateSuperStream { name: "orders", partitions: &["orders-0"], keys: &["0"] }).await.unwrap();
     let patterns = [Configure, Write, Read].map(|access| {
         let names: Vec<_> = NAMES.into_iter().filter(|name| has((access, *name))).collect();
@@ -76,7 +76,7 @@ async fn is_allowed(request: Request<'_>, has: impl Fn(Right) -> bool) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn the_table_has_every_request_that_the_server_announces() {
-    let (_fake, _broker, mut client) = start(Format::Three).await;
+    let (_fake, _broker, mut client) = start().await;
     let versions = client.call(Request::ExchangeCommandVersions { versions: &[] }).await;
     let Ok(Content::Versions(versions)) = versions else { panic!("{versions:?}") };
     let announced: BTreeSet<_> = versions.iter().map(|[key, ..]| *key).collect();
@@ -95,7 +95,7 @@ async fn each_request_needs_all_of_its_rights_and_no_other() {
 
 #[tokio::test(start_paused = true)]
 async fn a_publisher_ends_before_its_next_message_when_its_user_loses_the_right() {
-    let (fake, broker, _) = start(Format::Three).await;
+    let (fake, broker, _) = start().await;
     let mut client = connect_app(&fake, &broker, [".*"; 3]).await;
     declare_publisher(&mut client, "").await;
     permit(&fake, ["^$", ".*", "^$"]);
@@ -109,7 +109,7 @@ async fn a_publisher_ends_before_its_next_message_when_its_user_loses_the_right(
 
 #[tokio::test(start_paused = true)]
 async fn a_subscription_ends_before_its_next_chunk_when_its_user_loses_the_right() {
-    let (fake, broker, _) = start(Format::Three).await;
+    let (fake, broker, _) = start().await;
     let mut client = connect_app(&fake, &broker, [".*"; 3]).await;
     client.call(subscription(Start::First, 10, &[])).await.unwrap();
     permit(&fake, ["^$", "^$", ".*"]);

@@ -3,8 +3,8 @@
 use test_streams::{Code, Entry, Frame, Request, Start};
 
 use super::{
-    Client, FORMATS, Format, Link, STREAM, chunks, code, connect, content, declare_publisher, expect_confirm,
-    expect_nothing, messages, publish, start, subscription,
+    Client, FORMATS, Link, STREAM, chunks, code, connect, content, declare_publisher, expect_confirm, expect_nothing,
+    messages, publish, start, start_in, subscription,
 };
 
 #[tokio::test(start_paused = true)]
@@ -18,7 +18,7 @@ async fn a_subscription_begins_where_it_asks_to_and_follows_the_stream() {
             (Start::Next, 4, "4=5"),
             (Start::Offset(99), 4, "4=5"),
         ] {
-            let (fake, broker, mut client) = start(format).await;
+            let (fake, broker, mut client) = start_in(format).await;
             publish(&broker, &[&[1, 2]]).await;
             fake.pass_ms(1000);
             publish(&broker, &[&[3, 4]]).await;
@@ -35,7 +35,7 @@ async fn a_subscription_begins_where_it_asks_to_and_follows_the_stream() {
 
 #[tokio::test(start_paused = true)]
 async fn each_chunk_takes_one_credit() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     publish(&broker, &[&[1, 2], &[3], &[4], &[5]]).await;
     client.call(subscription(Start::First, 0, &[])).await.unwrap();
     expect_nothing(&mut client).await;
@@ -47,7 +47,7 @@ async fn each_chunk_takes_one_credit() {
 
 #[tokio::test(start_paused = true)]
 async fn ids_of_subscriptions_are_checked_and_can_be_used_again() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     let missing = Request::Subscribe { id: 0, stream: "missing", start: Start::First, credit: 1, properties: &[] };
     for (request, expected) in [
         (missing, Code::StreamDoesNotExist),
@@ -69,7 +69,7 @@ async fn ids_of_subscriptions_are_checked_and_can_be_used_again() {
 #[tokio::test(start_paused = true)]
 async fn a_filter_skips_batches_without_a_match_and_takes_no_credit_for_them() {
     for format in FORMATS {
-        let (_fake, broker, mut publisher) = start(format).await;
+        let (_fake, broker, mut publisher) = start_in(format).await;
         declare_publisher(&mut publisher, "").await;
         for (id, filter) in (0..).zip([Some("red"), Some("green"), None, Some("blue")]) {
             let entry = Entry { filter: filter.map(str::to_owned), ..Entry::new(id, filter.unwrap_or("none")) };
@@ -90,7 +90,7 @@ async fn a_filter_skips_batches_without_a_match_and_takes_no_credit_for_them() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_takes_version_2_learns_the_offset_of_the_last_chunk() {
-    let (_fake, broker, _) = start(Format::Three).await;
+    let (_fake, broker, _) = start().await;
     publish(&broker, &[&[1, 2], &[3, 4]]).await;
     for (version, expected) in [(1, None), (2, Some(2))] {
         let mut client = connect(&broker).await;
@@ -102,7 +102,7 @@ async fn a_client_that_takes_version_2_learns_the_offset_of_the_last_chunk() {
 
 #[tokio::test(start_paused = true)]
 async fn a_batch_is_split_to_fit_the_clients_frames() {
-    let (_fake, broker, mut publisher) = start(Format::Three).await;
+    let (_fake, broker, mut publisher) = start().await;
     declare_publisher(&mut publisher, "").await;
     let entries = [1, 2, 3].map(|id| Entry::new(id, &"x".repeat(1500)));
     publisher.send(Request::Publish { publisher: 0, entries: &entries }).unwrap();
@@ -120,7 +120,7 @@ async fn a_batch_is_split_to_fit_the_clients_frames() {
 #[tokio::test(start_paused = true)]
 async fn clients_of_both_protocols_share_a_stream() {
     for format in FORMATS {
-        let (_fake, broker, _) = start(format).await;
+        let (_fake, broker, _) = start_in(format).await;
         let mut amqp = crate::client::Client::connect(&broker).await;
         amqp.qos(10, false).await;
         amqp.consume(STREAM, "reader").await;

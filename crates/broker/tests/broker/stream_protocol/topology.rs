@@ -3,8 +3,8 @@
 use test_streams::{Code, Content, Request, Start};
 
 use super::{
-    Client, FORMATS, Format, STREAM, code, connect, content, declare_publisher, expect_confirm, expect_nothing,
-    expect_unavailable, send, start, subscription,
+    Client, FORMATS, STREAM, code, connect, content, declare_publisher, expect_confirm, expect_nothing,
+    expect_unavailable, send, start, start_in, subscription,
 };
 
 const ORDERS: Request<'static> =
@@ -27,7 +27,7 @@ fn names(names: &[&str]) -> Content {
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_is_created_once_and_with_valid_arguments() {
-    let (_fake, _broker, mut client) = start(Format::Three).await;
+    let (_fake, _broker, mut client) = start().await;
     for (stream, argument, expected) in [
         (STREAM, ("ignored", ""), Code::StreamAlreadyExists),
         ("", ("ignored", ""), Code::PreconditionFailed),
@@ -43,7 +43,7 @@ async fn a_stream_is_created_once_and_with_valid_arguments() {
 
 #[tokio::test(start_paused = true)]
 async fn a_queue_is_not_a_stream() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     let mut amqp = crate::client::Client::connect(&broker).await;
     amqp.declare("q").await;
     let found = find(&mut client, &[STREAM, "q", "missing"]).await;
@@ -54,7 +54,7 @@ async fn a_queue_is_not_a_stream() {
 
 #[tokio::test(start_paused = true)]
 async fn without_a_majority_an_unknown_stream_is_unavailable_and_not_missing() {
-    let (fake, _broker, mut client) = start(Format::Three).await;
+    let (fake, _broker, mut client) = start().await;
     fake.set_metadata_down(true);
     assert_eq!(find(&mut client, &[STREAM, "unknown"]).await, [Code::Ok, Code::StreamNotAvailable]);
     assert_eq!(code(&mut client, Request::Create { stream: "new", arguments: &[] }).await, Code::InternalError);
@@ -63,7 +63,7 @@ async fn without_a_majority_an_unknown_stream_is_unavailable_and_not_missing() {
 #[tokio::test(start_paused = true)]
 async fn deleting_a_stream_ends_its_clients_and_a_new_one_has_none_of_its_state() {
     for format in FORMATS {
-        let (_fake, broker, mut admin) = start(format).await;
+        let (_fake, broker, mut admin) = start_in(format).await;
         let (mut publisher, mut reader) = (connect(&broker).await, connect(&broker).await);
         declare_publisher(&mut publisher, "app").await;
         send(&mut publisher, &[5]);
@@ -90,7 +90,7 @@ async fn deleting_a_stream_ends_its_clients_and_a_new_one_has_none_of_its_state(
 
 #[tokio::test(start_paused = true)]
 async fn a_super_stream_keeps_the_order_of_its_partitions_and_routes_by_key() {
-    let (_fake, _broker, mut client) = start(Format::Three).await;
+    let (_fake, _broker, mut client) = start().await;
     client.call(ORDERS).await.unwrap();
     assert_eq!(code(&mut client, ORDERS).await, Code::StreamAlreadyExists);
     let partitions = Request::Partitions { super_stream: "orders" };
@@ -104,7 +104,7 @@ async fn a_super_stream_keeps_the_order_of_its_partitions_and_routes_by_key() {
 
 #[tokio::test(start_paused = true)]
 async fn a_super_stream_that_is_refused_leaves_nothing_behind() {
-    let (_fake, broker, mut client) = start(Format::Three).await;
+    let (_fake, broker, mut client) = start().await;
     let create = |partitions, keys| Request::CreateSuperStream { name: "orders", partitions, keys };
     for (request, expected) in [
         (create(&[], &[]), Code::PreconditionFailed),
