@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use metadata::Reply;
 use parking_lot::Mutex;
 use queue::{Command, Enqueue, EnqueueRun, QueueConfig, QueueStats};
@@ -131,7 +132,28 @@ impl Cluster {
         self.zones[at] = zone;
     }
 
+    /// Three founders that have not switched from the first data format.
+    pub(crate) fn in_format_1() -> Self {
+        Self::boot_founders(3, Vec::new(), Checkpoints::default(), Disk::memory)
+    }
+
+    /// Founds a cluster and switches it to the latest data format, as a server does before it takes clients.
     fn found(founding: usize, zones: Vec<&'static str>, checkpoints: Checkpoints, disk: impl Fn() -> Disk) -> Self {
+        let cluster = Self::boot_founders(founding, zones, checkpoints, disk);
+        for node in cluster.nodes() {
+            until("the node has the latest format", || {
+                node.runtime.block_on(node.replication.adopt(DataFormat::LATEST))
+            });
+        }
+        cluster
+    }
+
+    fn boot_founders(
+        founding: usize,
+        zones: Vec<&'static str>,
+        checkpoints: Checkpoints,
+        disk: impl Fn() -> Disk,
+    ) -> Self {
         let mut cluster =
             Cluster { addresses: Vec::new(), founding, zones, checkpoints, nodes: Vec::new(), disks: Vec::new() };
         for _ in 0..founding {

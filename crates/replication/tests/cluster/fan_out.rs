@@ -30,7 +30,7 @@ fn publish(node: &Node, number: usize) {
 
 #[test]
 fn target_sets_come_with_format_3_and_take_less_of_the_log() {
-    let cluster = Cluster::in_memory();
+    let cluster = Cluster::in_format_1();
     cluster.settle();
     let leader = cluster.leader(GROUP);
     let node = cluster.node((leader + 1) % 3);

@@ -1,6 +1,5 @@
 //! Groups that are added, and queues that move into them.
 
-use capabilities::DataFormat;
 use metadata::{ClusterCommand, ConnectionId, DeclareQueue, Home, MoveCommand, PutPolicy, PutVhost, Replicas};
 use queue::{Command, ConsumerOptions};
 use replication::{Checkpoints, Groups, Metadata, MoveTarget};
@@ -18,7 +17,6 @@ const NAME: ShortStr = ShortStr::from_static("q");
 fn declare(cluster: &Cluster, at: usize, replicas: Option<Replicas>) -> QueueId {
     cluster.settle();
     let node = cluster.node(at);
-    assert!(node.runtime().block_on(node.replication.adopt(DataFormat::V3)));
     node.propose(metadata::Command::PutVhost(PutVhost { vhost: NAME, ..PutVhost::default() }));
     node.propose(metadata::Command::DeclareQueue(DeclareQueue {
         vhost: NAME,

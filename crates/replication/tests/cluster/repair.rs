@@ -1,6 +1,5 @@
 //! Damaged message bodies are fetched from another replica, and those that none has are reported.
 
-use capabilities::DataFormat;
 use queue::{Command, ConsumerOptions, StreamStart};
 use replication::{Answer, ChunkReplies, Disks, Groups, Metadata, Pace, RequestHandlers, create_command};
 use storage::{LogStore, sim::BlobDamage};
@@ -33,8 +32,6 @@ impl Filled {
     fn on(nodes: usize, arguments: &[(&'static str, &'static str)]) -> Self {
         let mut cluster = Cluster::in_memory();
         cluster.settle();
-        let node = cluster.node(0);
-        until("the cluster has format 4", || node.runtime().block_on(node.replication.adopt(DataFormat::V4)));
         (nodes..3).for_each(|at| cluster.kill(at));
         let node = cluster.node(0);
         let mut table = FieldTable::default();

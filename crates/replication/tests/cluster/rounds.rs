@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, io::Read, ops::Range, sync::Arc};
 
 use archive::rounds::{Choice, Chosen, Follower, Gap, Memory, Packing, Stored};
-use capabilities::DataFormat;
 use queue::Command;
 use replication::{
     Metadata, RequestHandlers, clock, create_command,
@@ -40,7 +39,6 @@ impl Site {
         let cluster = Cluster::in_memory();
         serve(&cluster);
         let node = cluster.node(0);
-        until("the cluster has format 4", || node.runtime().block_on(node.replication.adopt(DataFormat::V4)));
         let queue = declare_with(node, GROUP, arguments);
         let create = create_command(&node.replication.read(), queue);
         let mut site = Site { cluster, queue, folder: Memory::default(), sessions: 0 };

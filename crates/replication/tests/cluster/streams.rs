@@ -17,7 +17,7 @@ const GROUP: GroupId = GroupId(1);
 
 #[test]
 fn the_first_stream_switches_a_cluster_without_a_key_and_a_follower_learns_of_a_change_of_role() {
-    let cluster = Cluster::in_memory();
+    let cluster = Cluster::in_format_1();
     cluster.settle();
     let node = cluster.node((cluster.leader(GROUP) + 1) % 3);
     let vhost = ShortStr::from_static("/");
