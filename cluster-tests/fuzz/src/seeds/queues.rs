@@ -1,8 +1,9 @@
 //! Seeds with chunks of queue commands, and with checkpoints of the machines that they make.
 
+use capabilities::DataFormat;
 use queue::{
-    At, Chunk, Command, ConsumerOptions, DeadLetterStrategy, Delay, DelayedRetry, Enqueue, EnqueueOptions, EnqueueRun,
-    Machine, Outcome, Overflow, Producer, QueueConfig,
+    At, Chunk, Command, ConsumerOptions, DeadLetterStrategy, Deduplication, DeduplicationKey, Delay, DelayedRetry,
+    Enqueue, EnqueueOptions, EnqueueRun, Machine, Outcome, Overflow, Producer, QueueConfig,
 };
 use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
@@ -13,7 +14,13 @@ const ONE: QueueId = QueueId(1);
 const TWO: QueueId = QueueId(2);
 
 pub(super) fn seeds() -> Vec<Seed> {
-    let histories = [("work", work()), ("limits", limits()), ("times", times()), ("sessions", sessions())];
+    let histories = [
+        ("work", work()),
+        ("limits", limits()),
+        ("times", times()),
+        ("sessions", sessions()),
+        ("format-5", format_5()),
+    ];
     let numbered = [1, 2, 2, 4].map(|seq| {
         let producer = Producer { node: NodeId(1), boot: 7 };
         piece(&proto::chunk::encode(&Chunk { producer, seq, ..chunk(vec![plain(ONE, &[1; 2])]) }))
@@ -132,6 +139,23 @@ fn times() -> Vec<Vec<Command>> {
         vec![attach(1, ConsumerOptions { prefetch: 1, timeout_ms: Some(500), ..ConsumerOptions::default() })],
         vec![Command::Return { queue: ONE, number: 1, ranges: range(1, 1), failed: false }],
         vec![Command::Tick, Command::Touch { queue: ONE }],
+    ]
+}
+
+/// Commands and settings that the first format lacks.
+fn format_5() -> Vec<Vec<Command>> {
+    let deduplication = Some(Deduplication::Window { keys_max: 2, ttl_ms: Some(3_000) });
+    let config = QueueConfig { is_quorum: true, expires_ms: Some(4_000), deduplication, ..QueueConfig::default() };
+    let keyed = |key| EnqueueOptions { key: DeduplicationKey::from_halves([key, 1]), ..EnqueueOptions::default() };
+    vec![
+        vec![Command::AdoptFormat(DataFormat::V5), create(TWO, config.clone())],
+        vec![Command::ConfigureQueue { queue: ONE, config }, Command::ForgetKeys { queue: TWO }],
+        vec![Command::DoubtClock { latest: Timestamp(1_009_000) }, enqueue(ONE, &[7], keyed(1)), plain(ONE, &[3; 5])],
+        vec![Command::Resume, enqueue(ONE, &[7], keyed(1)), enqueue(TWO, &[7], keyed(2))],
+        vec![attach(1, ConsumerOptions { prefetch: 3, ..ConsumerOptions::default() })],
+        vec![Command::Decline { queue: ONE, number: 1, ranges: range(1, 1), failed: true }],
+        vec![Command::Withhold { queue: ONE, number: 1, ranges: range(2, 2) }],
+        vec![Command::NodeLoss, Command::CloseSession],
     ]
 }
 

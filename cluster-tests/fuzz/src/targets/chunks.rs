@@ -14,9 +14,15 @@ const SIZES_BYTES: usize = 3 * 4 * (1 << 20);
 const RUNS_BYTES: usize = 2 * Command::BATCH_COST_MAX / EnqueueRun::COST * size_of::<EnqueueRun>();
 
 /// Decodes each piece of the input as a chunk of queue commands, and applies it to a machine. What decodes must survive
-/// a round trip and keep the machine's invariants, and the machine must survive its snapshot.
+/// a round trip and keep the machine's invariants, and the machine must survive its snapshot. One machine is in the latest
+/// format, and one in the first, from which every log is replayed.
 pub fn chunks(data: &[u8]) {
-    let mut machine = Machine::new();
+    for machine in [Machine::latest(), Machine::new()] {
+        replay(machine, data);
+    }
+}
+
+fn replay(mut machine: Machine, data: &[u8]) {
     let create = Command::CreateQueue { queue: QueueId(1), config: QueueConfig::default() };
     apply(&mut machine, 1, &Chunk { commands: vec![create], ..Chunk::default() });
     for (at, piece) in (2..).zip(Input(data).pieces()) {

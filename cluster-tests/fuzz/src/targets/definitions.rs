@@ -18,12 +18,12 @@ pub fn definitions(data: &[u8]) {
     let planned = memory::bounded(data.len(), PATTERNS_BYTES, || management::fuzzing::commands(&document));
     assert_eq!(management::check_definitions(&document).is_ok(), planned.is_ok());
     let Ok(planned) = planned else { return };
-    let mut machine = Machine::new();
+    let mut machine = Machine::latest();
     import(&mut machine, &planned);
     machine.check().expect("an import breaks nothing");
     let exported = management::fuzzing::export(&machine);
     let again = management::fuzzing::commands(&exported).expect("we read what we write");
-    let mut copy = Machine::new();
+    let mut copy = Machine::latest();
     import(&mut copy, &again);
     assert_eq!(management::fuzzing::export(&copy), exported, "an export is another cluster's import");
 }

@@ -9,9 +9,14 @@ use crate::{input::Input, memory};
 
 /// Decodes each piece of the input as a metadata command, and applies it to a machine. What decodes must survive a
 /// round trip and keep the machine's invariants; and what the machine says of a command before it is applied must be
-/// what happens.
+/// what happens. One machine is in the latest format, and one in the first, from which every log is replayed.
 pub fn metadata_commands(data: &[u8]) {
-    let mut machine = Machine::new();
+    for machine in [Machine::latest(), Machine::new()] {
+        replay(machine, data);
+    }
+}
+
+fn replay(mut machine: Machine, data: &[u8]) {
     for (at, piece) in (1..).zip(Input(data).pieces()) {
         let bytes = Bytes::copy_from_slice(piece);
         let Ok(command) = memory::bounded(piece.len(), 0, || decode_command(bytes)) else { continue };
