@@ -33,7 +33,7 @@ impl DataFormat {
     pub const V3: Self = DataFormat { number: 3, level: 9 };
     /// The format of release 0.4.0.
     pub const V4: Self = DataFormat { number: 4, level: 10 };
-    /// The format of release 0.5.0. It takes everything new until that release; the others are final.
+    /// The format of release 0.5.0.
     pub const V5: Self = DataFormat { number: 5, level: 11 };
 
     /// The newest format that this version reads and writes.
@@ -43,7 +43,7 @@ impl DataFormat {
 
     /// Returns whether data in this format may use the capability.
     #[inline]
-    pub const fn has(self, capability: Capability) -> bool {
+    pub fn has(self, capability: Capability) -> bool {
         self.level().has(capability)
     }
 

@@ -32,7 +32,7 @@ impl Level {
 
     /// Returns whether a node of this level understands the capability.
     #[inline]
-    pub const fn has(self, capability: Capability) -> bool {
+    pub fn has(self, capability: Capability) -> bool {
         self.includes(capability.requirement().level())
     }
 

@@ -7,6 +7,8 @@
 //! checks the rest.
 
 mod format;
+#[cfg(feature = "injected-bugs")]
+pub mod injected_bugs;
 mod level;
 mod missing;
 mod table;

@@ -1,7 +1,7 @@
 //! The table of capabilities. `cargo xtask docs` copies it into the manual.
 //!
-//! To change what a node stores, or how a state machine applies a command, add a row for the latest format. A message between
-//! nodes needs only the latest level. What a row of a released format or level requires never changes.
+//! To change what a node stores, or how a state machine applies a command, add a row for a format that is not released. A
+//! message between nodes needs only such a level. A released format or level gains no row, and its rows never change.
 
 use crate::{DataFormat, Level, Requirement};
 
@@ -22,7 +22,11 @@ macro_rules! table {
 
             /// Returns what has to be true before it is used.
             #[inline]
-            pub const fn requirement(self) -> Requirement {
+            pub fn requirement(self) -> Requirement {
+                #[cfg(feature = "injected-bugs")]
+                if crate::injected_bugs::FORCED.get() == Some(self) {
+                    return Requirement::Format(DataFormat::V1);
+                }
                 match self {
                     $($(Capability::$name)|+ => $requirement,)+
                 }
