@@ -248,8 +248,9 @@ def test_rounds_go_on_without_a_group_that_has_no_majority(new_cluster, tmp_path
         old.kill(holder.removeprefix("rabbit@"))
         site.send("orders", [1])
         with following(old, folder) as log:
-            until(lambda: log().count("Stored round") >= 3, log)
+            until(lambda: log().count("Stored partial round") >= 3, log)
         assert "is as it was" in log()
+        assert "Stored round" not in log()
         assert "the round is partial" in error(old.ctl("backup", "follow", folder, "--once"))
     whole = quorate("backup", "verify", folder)
     assert "messages: 2\n" in output(whole)

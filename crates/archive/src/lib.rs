@@ -25,6 +25,7 @@
 //!
 //! Architecture invariant: segments and blobs are opaque here, and no length is used before its checksum matches.
 
+mod lock;
 mod origin;
 pub mod packing;
 mod read;
@@ -32,6 +33,7 @@ pub mod rounds;
 mod runs;
 mod write;
 
+pub use lock::Lock;
 pub use origin::{Base, Mark, Origin};
 pub use read::{Error, Item, Reader};
 pub use runs::Runs;

@@ -14,6 +14,7 @@
 //! Architecture invariant: only joining a round needs a secret key. Checksums are those of the files as they are stored.
 
 mod choose;
+mod claim;
 mod folder;
 mod follow;
 mod index;
@@ -27,7 +28,8 @@ use crate::Manifest;
 
 pub use self::{
     choose::{Choice, Chosen, list},
-    folder::{Directory, Folder, Memory},
+    claim::Claim,
+    folder::{Directory, Folder, FolderMut, Memory},
     follow::{Follower, Packing, Stored},
     keep::{Keep, duration_ms},
 };
@@ -107,7 +109,7 @@ pub enum Error {
          choose a time of `quorate ctl backup rounds` with --at"
     )]
     OtherCluster(u64),
-    /// A round has appeared that this follower has not stored.
+    /// Another follower has the directory, or has stored a round in it.
     #[error("another follower writes there: stop it first")]
     OtherFollower,
     /// The last round is encrypted, and the next would not be.

@@ -10,7 +10,7 @@ use std::{
 
 use archive::{
     Base, GroupWriter, Item, Manifest, Mark, Origin, Reader,
-    rounds::{Choice, Chosen, Directory, Error, Folder, Follower, Gap, Keep, Memory, Packing, Stored, list},
+    rounds::{Choice, Chosen, Claim, Error, Folder, FolderMut, Follower, Gap, Keep, Memory, Packing, Stored, list},
 };
 use bytes::{Bytes, BytesMut};
 
@@ -32,6 +32,9 @@ struct Cluster {
 struct Failing(Memory);
 
 struct BadSector;
+
+/// An empty part of a download, at which something else happens.
+struct Meanwhile<F>(F);
 
 /// Fails from its nth change on, as a process that is killed there.
 #[derive(Debug)]
@@ -117,14 +120,17 @@ impl Folder for Dying {
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
         self.0.open(name)
     }
+}
 
+impl FolderMut for Dying {
     fn create(&self, name: &str, fill: &mut dyn FnMut(&mut dyn Write) -> Result<(), Error>) -> Result<(), Error> {
         self.change()?;
         self.0.create(name, fill)
     }
 
-    fn remove(&self, name: &str) -> io::Result<()> {
-        self.change().and_then(|()| self.0.remove(name))
+    fn remove(&self, name: &str) -> Result<(), Error> {
+        self.change()?;
+        self.0.remove(name)
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -140,12 +146,14 @@ impl Folder for Failing {
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
         if name.ends_with("1.round") || name.ends_with("2.round") { Ok(Box::new(BadSector)) } else { self.0.open(name) }
     }
+}
 
+impl FolderMut for Failing {
     fn create(&self, name: &str, fill: &mut dyn FnMut(&mut dyn Write) -> Result<(), Error>) -> Result<(), Error> {
         self.0.create(name, fill)
     }
 
-    fn remove(&self, name: &str) -> io::Result<()> {
+    fn remove(&self, name: &str) -> Result<(), Error> {
         self.0.remove(name)
     }
 
@@ -160,12 +168,19 @@ impl Read for BadSector {
     }
 }
 
+impl<F: FnMut()> Read for Meanwhile<F> {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        self.0();
+        Ok(0)
+    }
+}
+
 /// Returns a follower that keeps only the last two rounds.
-fn follow(folder: impl Folder + 'static) -> Follower {
+fn follow(folder: impl FolderMut + 'static) -> Follower {
     follow_with(folder, Some("all:1s"))
 }
 
-fn follow_with(folder: impl Folder + 'static, keep: Option<&str>) -> Follower {
+fn follow_with(folder: impl FolderMut + 'static, keep: Option<&str>) -> Follower {
     let keep = keep.map(|rule| rule.parse().unwrap());
     Follower::open(Box::new(folder), Packing::new(false, Vec::new()).unwrap(), keep, &mut |_| {}).unwrap()
 }
@@ -377,7 +392,7 @@ fn the_last_round_of_a_replaced_cluster_stays_and_a_restore_has_to_choose() {
 fn a_directory_with_the_name_of_a_file_is_left_alone() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("0000000001-9.blobs")).unwrap();
-    let mut follower = follow(Directory(folder.path().to_owned()));
+    let mut follower = follow(Claim::take(folder.path()).unwrap());
     Cluster::default().send(&mut follower).unwrap();
     follower.prune(u64::MAX).unwrap();
 }
@@ -449,6 +464,24 @@ fn a_second_follower_stops_and_deletes_nothing_of_the_first() {
     second.prune(u64::MAX).unwrap();
     assert!(matches!(history[2].send(&mut second), Err(Error::OtherFollower)));
     assert_eq!(join(&folder, None).unwrap(), (history[2].items(), 0));
+}
+
+#[test]
+fn a_round_is_not_stored_if_a_file_that_it_needs_is_deleted_while_it_comes() {
+    for name in ["0000000001-0.state", "0000000002-1.blobs", "0000000002.list", "0000000004-1.state"] {
+        let (folder, mut history) = three_rounds(0);
+        let mut follower = follow(folder.clone());
+        history[2].work(2, |_| true);
+        let round = history[2].round(&follower.base());
+        let (most, end) = round.split_at(round.len() - 1);
+        let deletion = Meanwhile(|| assert!(folder.files().remove(name).is_some()));
+        let refused = follower.store(&mut most.chain(deletion).chain(end));
+        assert!(matches!(&refused, Err(Error::Missing(missing)) if missing == name), "{name}: {refused:?}");
+        assert_eq!(numbers(&folder), [1, 2, 3]);
+        follower.scrub(&mut |_| {}).unwrap();
+        history[2].send(&mut follower).unwrap();
+        assert_eq!(join(&folder, None).unwrap(), (history[2].items(), 0));
+    }
 }
 
 #[test]

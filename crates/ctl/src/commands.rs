@@ -84,6 +84,13 @@ pub struct Args {
     topic: Topic,
 }
 
+impl Args {
+    /// Returns whether the command is a service, which runs until it is stopped.
+    pub fn is_service(&self) -> bool {
+        matches!(&self.topic, Topic::Backup(backup::Backup::Follow(follow)) if !follow.once)
+    }
+}
+
 /// The commands, by the kind of object that they are about.
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Topic {

@@ -4,8 +4,7 @@ use std::{
     collections::BTreeMap,
     fmt,
     fs::{self, File},
-    io::{self, BufWriter, Cursor, Read, Write},
-    os::unix::fs::OpenOptionsExt,
+    io::{self, Cursor, Read, Write},
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
@@ -14,10 +13,7 @@ use bytes::Bytes;
 
 use super::Error;
 
-/// The name of a file until it is whole.
-const PARTIAL: &str = "round.partial";
-
-/// Files that are written once. There is one writer at a time.
+/// Files that never change.
 pub trait Folder: fmt::Debug {
     /// Returns the names of all files.
     ///
@@ -30,18 +26,21 @@ pub trait Folder: fmt::Debug {
     /// # Errors
     /// When it is missing, or the disk fails.
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>>;
+}
 
+/// A folder in the hands of its only writer.
+pub trait FolderMut: Folder {
     /// Adds a file, which has its name only when it is whole.
     ///
     /// # Errors
-    /// When `fill` or the disk fails.
+    /// When `fill` or the disk fails, or another follower has taken over.
     fn create(&self, name: &str, fill: &mut dyn FnMut(&mut dyn Write) -> Result<(), Error>) -> Result<(), Error>;
 
     /// Deletes a file.
     ///
     /// # Errors
-    /// When the disk fails.
-    fn remove(&self, name: &str) -> io::Result<()>;
+    /// When the disk fails, or another follower has taken over.
+    fn remove(&self, name: &str) -> Result<(), Error>;
 
     /// Makes all changes so far outlast a loss of power.
     ///
@@ -50,7 +49,7 @@ pub trait Folder: fmt::Debug {
     fn sync(&self) -> io::Result<()>;
 }
 
-/// The directory at this path.
+/// The directory at this path, for reading. A follower needs a [`Claim`](super::Claim).
 #[derive(Clone, Debug)]
 pub struct Directory(pub PathBuf);
 
@@ -73,28 +72,6 @@ impl Folder for Directory {
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
         Ok(Box::new(File::open(self.0.join(name))?))
     }
-
-    fn create(&self, name: &str, fill: &mut dyn FnMut(&mut dyn Write) -> Result<(), Error>) -> Result<(), Error> {
-        let partial = self.0.join(PARTIAL);
-        let mut file =
-            BufWriter::new(File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial)?);
-        let written = fill(&mut file).and_then(|()| Ok(file.flush()?));
-        if let Err(error) = written.and_then(|()| Ok(file.get_ref().sync_all()?)) {
-            // The disk may be full. If this fails too, the next file takes its place.
-            fs::remove_file(partial).ok();
-            return Err(error);
-        }
-        Ok(fs::rename(partial, self.0.join(name))?)
-    }
-
-    fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.0.join(name))
-            .map_err(|error| io::Error::new(error.kind(), format!("cannot delete {name}: {error}")))
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        File::open(&self.0)?.sync_all()
-    }
 }
 
 impl Memory {
@@ -112,7 +89,9 @@ impl Folder for Memory {
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
         Ok(Box::new(Cursor::new(self.files().get(name).cloned().ok_or(io::ErrorKind::NotFound)?)))
     }
+}
 
+impl FolderMut for Memory {
     fn create(&self, name: &str, fill: &mut dyn FnMut(&mut dyn Write) -> Result<(), Error>) -> Result<(), Error> {
         let mut file = Vec::new();
         fill(&mut file)?;
@@ -120,7 +99,7 @@ impl Folder for Memory {
         Ok(())
     }
 
-    fn remove(&self, name: &str) -> io::Result<()> {
+    fn remove(&self, name: &str) -> Result<(), Error> {
         self.files().remove(name);
         Ok(())
     }

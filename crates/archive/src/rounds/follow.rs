@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::store::Stored;
 use super::{
-    Error, Folder, Keep,
+    Error, FolderMut, Keep,
     index::{Kind, List, Lists, Located, Name, Round, locate},
     scrub::Scrub,
 };
@@ -34,7 +34,7 @@ pub struct Packing {
 /// The only writer of a directory of rounds.
 #[derive(Debug)]
 pub struct Follower {
-    folder: Box<dyn Folder>,
+    folder: Box<dyn FolderMut>,
     packing: Packing,
     keep: Keep,
     /// Ascending. Only the last one has its live blobs.
@@ -71,7 +71,7 @@ impl Follower {
     /// # Errors
     /// When the disk fails, a later version has written the directory, or its encryption would end.
     pub fn open(
-        folder: Box<dyn Folder>,
+        folder: Box<dyn FolderMut>,
         packing: Packing,
         keep: Option<Keep>,
         report: &mut dyn FnMut(Error),

@@ -5,13 +5,13 @@
 
 use std::{
     fs::File,
-    io::{self, Read, Write},
+    io::{self, Read},
     path::{Path, PathBuf},
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     thread,
 };
 
-use archive::rounds::{Directory, Error, Folder};
+use archive::rounds::{Directory, Folder};
 
 /// A directory of rounds. Its thread ends when it is dropped.
 #[derive(Debug)]
@@ -37,17 +37,5 @@ impl Folder for Opener {
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>> {
         self.paths.send(self.directory.0.join(name)).map_err(io::Error::other)?;
         Ok(Box::new(self.files.recv().map_err(io::Error::other)??))
-    }
-
-    fn create(&self, name: &str, fill: &mut dyn FnMut(&mut dyn Write) -> Result<(), Error>) -> Result<(), Error> {
-        self.directory.create(name, fill)
-    }
-
-    fn remove(&self, name: &str) -> io::Result<()> {
-        self.directory.remove(name)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.directory.sync()
     }
 }

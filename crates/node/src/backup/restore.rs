@@ -10,7 +10,6 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use replication::restore::{self, Contents, Totals};
-use rustix::fs::{FlockOperation, flock};
 use storage::{LogStore, RocksStore, damage};
 
 use super::{
@@ -75,8 +74,8 @@ impl Restore {
         crate::data_dir::act_as_owner(dir)?;
         let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));
         let folder = folder.with_context(|| format!("cannot create the data directory {}", dir.display()))?;
-        let is_busy = flock(&folder, FlockOperation::NonBlockingLockExclusive) == Err(rustix::io::Errno::WOULDBLOCK);
-        ensure!(!is_busy, "another restore into {} is running", dir.display());
+        let _lock = archive::Lock::take(&dir.join("restore.lock"))?
+            .with_context(|| format!("another restore into {} is running", dir.display()))?;
         let partial = dir.join(PARTIAL);
         if partial.exists() {
             fs::remove_dir_all(&partial).with_context(|| format!("cannot remove {}", partial.display()))?;

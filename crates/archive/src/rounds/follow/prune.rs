@@ -29,7 +29,7 @@ impl Follower {
         self.rounds.retain(|round| kept.contains(&round.number));
         self.folder.sync()?;
         names.retain(|name, _| name.1 != Kind::Round && !self.rounds.iter().rev().any(|round| round.needs(*name)));
-        Ok(names.values().try_for_each(|text| self.folder.remove(text))?)
+        names.values().try_for_each(|text| self.folder.remove(text))
     }
 
     /// Returns the numbers of the rounds that stay.

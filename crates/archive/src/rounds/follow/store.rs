@@ -48,8 +48,8 @@ impl Follower {
     /// Stores the round that was asked for with the current [`Follower::base`]. After a failure, ask for another.
     ///
     /// # Errors
-    /// When the round breaks off, the disk fails, or another follower has stored one. After [`Error::Incomplete`] the next
-    /// round is a full copy.
+    /// When the round breaks off, a file that it needs is gone, the disk fails, or another follower has taken over. After
+    /// [`Error::Incomplete`] the next round is a full copy.
     pub fn store(&mut self, source: &mut dyn Read) -> Result<Stored, Error> {
         let stored = self.store_round(source);
         match stored {
@@ -99,12 +99,12 @@ impl Follower {
     fn remove_unfinished(&self) -> Result<(), Error> {
         let names = Name::all(&*self.folder)?;
         let last = names.keys().rfind(|name| name.1 == Kind::Round).map_or(0, |name| name.0);
-        // Not every file system has locks.
+        // A sync tool, too, can bring the rounds of another follower.
         if last >= self.next_number {
             return Err(Error::OtherFollower);
         }
         let last = self.rounds.last().map_or(last, |own| own.number.max(last));
-        Ok(names.range(Name(last + 1, Kind::Round)..).try_for_each(|(_, text)| self.folder.remove(text))?)
+        names.range(Name(last + 1, Kind::Round)..).try_for_each(|(_, text)| self.folder.remove(text))
     }
 
     /// Returns a group as the last round has it, unless its state is damaged.
@@ -177,6 +177,11 @@ impl Follower {
         }
         round.lists_sum = round.sum_of(&self.lists);
         self.folder.sync()?;
+        // A file may have been deleted while the round came.
+        let names = Name::all(&*self.folder)?;
+        if let Some(name) = round.files(&self.lists).into_keys().find(|name| !names.contains_key(name)) {
+            return Err(Error::Missing(name.text(round.suffix)));
+        }
         self.write_plain(Name(round.number, Kind::Round), &round.encode())?;
         self.lists.retain(|number, _| round.needs(Name(*number, Kind::List)));
         self.damaged.clear();

@@ -4,18 +4,20 @@ use std::{
     fs::{self, File},
     io::{self, IsTerminal, Write},
     num::NonZeroUsize,
-    os::{fd::AsFd, unix::fs::OpenOptionsExt},
+    os::{fd::AsFd, unix::ffi::OsStrExt},
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context, Result, ensure};
-use archive::packing::SUFFIXES;
-use rustix::fs::{FlockOperation, flock};
+use archive::{Lock, packing::SUFFIXES};
 
 use crate::progress::utc;
 
 /// Large amounts of unwritten data would delay the syncs of a node on the same disk. Unit: bytes.
 const UNSYNCED_MAX: usize = 8 * 1024 * 1024;
+/// An unfinished file is named `STEM.RANDOM.partial`, with this many random letters and digits.
+const RANDOM_BYTES: usize = 12;
+const PARTIAL: &str = ".partial";
 
 pub(super) struct Destination {
     file: File,
@@ -26,13 +28,14 @@ pub(super) struct Destination {
     suffix: &'static str,
     size: u64,
     unsynced: usize,
+    _lock: Option<Lock>,
 }
 
 impl Destination {
     pub(super) fn open(path: &Path, suffix: &'static str) -> Result<Self> {
         let in_place = |file: File, path: &Path| {
             ensure!(!file.is_terminal(), "that is a terminal; name a file, or use a pipe");
-            Ok(Destination { file, path: path.to_owned(), partial: None, suffix, size: 0, unsynced: 0 })
+            Ok(Destination { file, path: path.to_owned(), partial: None, suffix, size: 0, unsynced: 0, _lock: None })
         };
         if path == Path::new("-") {
             return in_place(io::stdout().as_fd().try_clone_to_owned()?.into(), Path::new("standard output"));
@@ -41,20 +44,12 @@ impl Destination {
             return in_place(File::options().write(true).open(path)?, path);
         }
         let path = fs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
-        let mut partial = if path.is_dir() { path.join("quorate") } else { path.clone() };
-        partial.as_mut_os_string().push(".partial");
-        let lock = |file: &File| match flock(file, FlockOperation::NonBlockingLockExclusive) {
-            Err(error @ rustix::io::Errno::WOULDBLOCK) => Err(error).context("another backup is being written there"),
-            // Some file systems have no locks.
-            _ => Ok(()),
-        };
-        if let Ok(left) = File::options().read(true).write(true).open(&partial) {
-            lock(&left)?;
-            fs::remove_file(&partial)?;
-        }
-        let file = File::options().write(true).create_new(true).mode(0o600).open(&partial)?;
-        lock(&file)?;
-        Ok(Destination { file, path, partial: Some(partial), suffix, size: 0, unsynced: 0 })
+        let stem = if path.is_dir() { path.join("quorate") } else { path.clone() };
+        // An unfinished backup of 0.5.0 has this name too, and so is deleted with the lock.
+        let lock =
+            Lock::take(&stem.with_added_extension("partial"))?.context("another backup is being written there")?;
+        let (file, partial) = create_partial(&stem)?;
+        Ok(Destination { file, path, partial: Some(partial), suffix, size: 0, unsynced: 0, _lock: Some(lock) })
     }
 
     /// Returns the number of bytes that were written.
@@ -100,6 +95,23 @@ impl Drop for Destination {
     }
 }
 
+/// Deletes the unfinished files of earlier commands, and creates one with a name of its own. So a command that has lost its
+/// lock, as it can on NFS, fails, and never completes the file of another.
+fn create_partial(stem: &Path) -> Result<(File, PathBuf)> {
+    let (folder, name) = stem.parent().zip(stem.file_name()).context("that is no name of a file")?;
+    let mut prefix = name.to_owned();
+    prefix.push(".");
+    for entry in fs::read_dir(folder)? {
+        let name = entry?.file_name();
+        let rest = name.as_bytes().strip_prefix(prefix.as_bytes());
+        let random = rest.and_then(|rest| rest.strip_suffix(PARTIAL.as_bytes())).unwrap_or_default();
+        if random.len() == RANDOM_BYTES && random.iter().all(u8::is_ascii_alphanumeric) {
+            fs::remove_file(folder.join(name))?;
+        }
+    }
+    Ok(tempfile::Builder::new().prefix(&prefix).rand_bytes(RANDOM_BYTES).suffix(PARTIAL).tempfile_in(folder)?.keep()?)
+}
+
 fn file_name(time_ms: u64, suffix: &str) -> String {
     format!("quorate-{}.backup{suffix}", utc(time_ms).replace(['-', ':'], ""))
 }
@@ -130,6 +142,20 @@ mod tests {
             prune(folder.path(), written, NonZeroUsize::MIN).unwrap();
             assert_eq!(files.each_ref().map(|file| file.exists()), left);
         }
+    }
+
+    #[test]
+    fn a_command_that_has_lost_its_lock_does_not_complete_the_file_of_another() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("nightly");
+        let _other_name = Destination::open(&folder.path().join("nightly.backup"), "").unwrap();
+        let first = Destination::open(&path, "").unwrap();
+        fs::remove_file(folder.path().join("nightly.partial")).unwrap();
+        let mut second = Destination::open(&path, "").unwrap();
+        assert!(first.complete(0, true).is_err() && !path.exists());
+        second.write_all(b"second").unwrap();
+        assert_eq!(fs::read(second.complete(0, true).unwrap()).unwrap(), b"second");
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3, "the backup, and the other's file and lock");
     }
 
     #[test]

@@ -1,9 +1,7 @@
 //! `quorate ctl backup follow`: fetches rounds into a directory, for a standby site and restore points (ADR 0080).
 
 use std::{
-    fs::{DirBuilder, File},
     io::{self, Cursor, Read},
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     sync::mpsc::{self, Receiver, RecvTimeoutError},
     thread,
@@ -11,8 +9,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use archive::rounds::{self, Directory, Follower, Keep, Stored, Summary};
-use rustix::fs::{FlockOperation, flock};
+use archive::rounds::{self, Claim, Directory, Follower, Keep, Stored, Summary};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
@@ -47,7 +44,7 @@ pub(crate) struct Follow {
     keep: Option<Keep>,
     /// Store one round and exit; fail if it is partial
     #[arg(long)]
-    once: bool,
+    pub(in crate::commands) once: bool,
     /// Most bytes per second, before compression; 0 for no limit
     #[arg(long, default_value = "20MiB", value_name = "BYTES", value_parser = bytes::parsed)]
     rate: u64,
@@ -69,8 +66,7 @@ impl Follow {
     pub(super) fn run(&self, client: &Client) -> Result<()> {
         let packing = rounds::Packing::new(self.packing.compress, self.packing.recipients()?)?;
         let cannot_use = || format!("cannot keep rounds in {}", self.directory.display());
-        let _lock = lock(&self.directory).with_context(cannot_use)?;
-        let folder = Box::new(Directory(self.directory.clone()));
+        let folder = Box::new(Claim::take(&self.directory).with_context(cannot_use)?);
         let mut follower =
             Follower::open(folder, packing, self.keep.clone(), &mut report_damage).with_context(cannot_use)?;
         let (every, mut failures, mut has_worked) = (Duration::from_millis(self.every), 0, false);
@@ -136,8 +132,9 @@ impl Follow {
 
 fn report_stored(Stored { summary, blob_bytes, bytes, is_of_other_cluster, .. }: &Stored) {
     let Summary { number, manifest, gaps, .. } = summary;
+    let kind = if gaps.is_empty() { "round" } else { "partial round" };
     complain(&format!(
-        "Stored round {number} of {}: {} of messages, {} of state. Queues were paused for {} ms.",
+        "Stored {kind} {number} of {}: {} of messages, {} of state. Queues were paused for {} ms.",
         exact_utc(manifest.time_ms),
         size(*blob_bytes),
         size(bytes - blob_bytes),
@@ -195,19 +192,6 @@ fn is_of_settings(error: &Error) -> bool {
 /// Each attempt may pause the queues in vain, so attempts become rarer while they fail.
 fn back_off(every: Duration, failures: u32) -> Duration {
     every.saturating_mul(2_u32.saturating_pow(failures)).min(BACK_OFF_MAX.max(every))
-}
-
-fn lock(directory: &Path) -> Result<File> {
-    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    let folder = File::open(directory)?;
-    match flock(&folder, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => {}
-        Err(rustix::io::Errno::WOULDBLOCK) => return Err(rounds::Error::OtherFollower.into()),
-        Err(error) => {
-            complain(&format!("Warning: the directory cannot be locked ({error}): run only one follower in it."));
-        }
-    }
-    Ok(folder)
 }
 
 impl Download {
