@@ -9,6 +9,7 @@ mod certificates;
 mod command_line;
 mod config;
 mod data_dir;
+mod first_process;
 mod front;
 mod keys;
 mod last_contact;
@@ -42,6 +43,8 @@ use clap::{
     CommandFactory, FromArgMatches, Parser, Subcommand,
     error::{ContextKind, ContextValue},
 };
+
+use self::first_process::Kind;
 
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version = version::text(), about = "A clustered AMQP broker with Raft-replicated queues")]
@@ -93,11 +96,25 @@ enum Command {
 
 /// Reads the command line, does what it says, and returns the exit code.
 pub fn main() -> ExitCode {
+    run().unwrap_or_else(|error| {
+        logging::report(&error);
+        ExitCode::FAILURE
+    })
+}
+
+fn run() -> anyhow::Result<ExitCode> {
     // Scripts call the binary by links of these names, and clap should not see their arguments.
     if let Some((program, arguments)) = ctl::compat::called_as(env::args_os()) {
-        return ctl::compat::run(program, &arguments);
+        first_process::exit_on_signals(Kind::Job)?;
+        return Ok(ctl::compat::run(program, &arguments));
     }
     let command = parse(env::args_os().collect()).unwrap_or_else(|error| error.exit()).command;
+    first_process::exit_on_signals(match &command {
+        Command::Server(_) => Kind::Service,
+        Command::Ctl(args) if args.is_service() => Kind::Service,
+        Command::Perf(args) if args.handles_interrupt() => Kind::InterruptibleJob,
+        _ => Kind::Job,
+    })?;
     if !matches!(command, Command::Server(_) | Command::Ctl(_)) {
         // They open stores, or thousands of connections. A node shares out what it gets.
         open_files::raise();
@@ -108,7 +125,7 @@ pub fn main() -> ExitCode {
     ) {
         data_dir::create_files_private();
     }
-    let result = match command {
+    match command {
         Command::Server(flags) => server::main(&flags),
         Command::SetAside(args) => logging::start("info", false).and_then(|()| set_aside::main(&args)),
         Command::RecoverLostMajority(args) => recover::main(&args),
@@ -125,11 +142,7 @@ pub fn main() -> ExitCode {
         Command::HelmTest(args) => runtime().and_then(|runtime| runtime.block_on(args.run())),
         Command::Completions(args) => Ok(args.run(self::command())),
         Command::Man(args) => args.run(self::command()),
-    };
-    result.unwrap_or_else(|error| {
-        logging::report(&error);
-        ExitCode::FAILURE
-    })
+    }
 }
 
 fn command() -> clap::Command {

@@ -503,7 +503,10 @@ pub(crate) struct StopSignal {
 impl StopSignal {
     pub(crate) fn listen() -> anyhow::Result<Self> {
         let listen = |kind| signal(kind).context("cannot listen for signals");
-        Ok(StopSignal { terminate: listen(SignalKind::terminate())?, interrupt: listen(SignalKind::interrupt())? })
+        let this =
+            StopSignal { terminate: listen(SignalKind::terminate())?, interrupt: listen(SignalKind::interrupt())? };
+        crate::first_process::leave_signals_to_command();
+        Ok(this)
     }
 
     /// Waits for either signal, or for a shutdown that a critical task has triggered.

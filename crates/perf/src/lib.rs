@@ -93,6 +93,11 @@ enum Measurement {
 }
 
 impl CommandLine {
+    /// Returns whether the measurement listens for SIGINT, in order to clean up before it ends.
+    pub fn handles_interrupt(&self) -> bool {
+        matches!(self.measurement, Measurement::Basic(Command::Run(_)) | Measurement::Rpc(_))
+    }
+
     /// Runs the measurement that the command line asks for.
     ///
     /// # Errors
