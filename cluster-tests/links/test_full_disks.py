@@ -144,6 +144,30 @@ def test_a_full_cluster_can_be_emptied(tmp_path, writer, way_out):
         empty(site, way_out.split()[-1], expected)
 
 
+@pytest.mark.skipif(not os.path.exists("/dev/loop-control"), reason="needs loop devices")
+def test_a_node_can_be_emptied_after_root_has_filled_its_reserve_on_ext4(tmp_path):
+    cluster, image, data = Cluster(tmp_path, 1), tmp_path / "image", tmp_path / "n1"
+    data.mkdir()
+    subprocess.run(["mkfs.ext4", "-q", "-m", "5", image, "1g"], check=True)
+    subprocess.run(["mount", "-o", "loop", image, data], check=True)
+    try:
+        cluster.start()
+        site = Site(cluster)
+        site.queue("work")
+        count = publish(site, "work", 600)
+        settle(cluster)
+        with (data / "filler").open("wb", buffering=0) as filler:
+            for size in 8 * MIB, MIB, 4096:
+                with contextlib.suppress(OSError):
+                    while True:
+                        os.posix_fallocate(filler.fileno(), os.fstat(filler.fileno()).st_size, size)
+        until(lambda: "a program of root has filled the disk" in cluster.log("n1"), "the cause in the log")
+        empty(site, "consume", {"work": count})
+    finally:
+        cluster.kill()
+        subprocess.run(["umount", data], check=True)
+
+
 @pytest.mark.parametrize("way_out", ["consume", "purge"])
 def test_healing_waits_for_room(tmp_path, way_out):
     with on_small_disks(tmp_path, 4, HEAL_AT_ONCE) as cluster:

@@ -31,7 +31,7 @@ use std::{
     fmt,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::{Path, PathBuf},
-    sync::{Arc, atomic::AtomicBool},
+    sync::Arc,
     thread::{self, JoinHandle},
 };
 
@@ -65,8 +65,7 @@ pub struct RocksStore {
     watch: Arc<Watch>,
     path: PathBuf,
     pace: Pace,
-    /// Cleared when the file system has refused to allocate a ballast.
-    can_have_ballast: AtomicBool,
+    keeping: space::Keeping,
     seal: Option<Seal>,
     /// The folder's format, which never falls.
     format: Mutex<DataFormat>,
@@ -118,7 +117,7 @@ impl RocksStore {
             disk: Arc::new(disk),
             watch: Arc::new(Watch::new(Arc::clone(&options.on_fatal))),
             pace: Pace::new(),
-            can_have_ballast: AtomicBool::new(true),
+            keeping: space::Keeping::new(),
             seal,
             format: Mutex::default(),
             cache,

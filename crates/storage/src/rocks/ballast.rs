@@ -2,36 +2,56 @@
 //!
 //! Consuming frees space only after acknowledgements are logged, memory is flushed and tables are compacted, and each of
 //! these writes first.
+//!
+//! Only the blocks that the file has are counted. Where `fallocate` takes none, as on ZFS, or is missing, as on NFS 3, the
+//! file is filled with random bytes, which neither compression nor deduplication can shrink.
 
 use std::{
-    fs::{self, OpenOptions},
+    fs::{self, File, Metadata, OpenOptions},
     io,
+    os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 use parking_lot::Mutex;
-use rustix::fs::{FallocateFlags, fallocate};
+use rustix::{
+    fs::{FallocateFlags, fallocate},
+    io::Errno,
+};
 
 /// Name of the file, in the folder of the database.
 const NAME: &str = "BALLAST";
+/// The most that is written in one call, during which the disk alarm is not updated. Unit: bytes.
+const WRITE_STEP_BYTES: u64 = 4 << 20;
+/// The unit of `st_blocks`, on every file system. Unit: bytes.
+const BLOCK_BYTES: u64 = 512;
 
 /// The ballast of one store.
 #[derive(Debug)]
 pub(crate) struct Ballast {
     path: PathBuf,
-    /// Its size, which can be read while the disk hangs. Unit: bytes.
+    /// The space that it holds, which can be read while the disk hangs. Unit: bytes.
     bytes: AtomicU64,
-    /// Held while the file changes.
-    changing: Mutex<()>,
+    /// Locked while the file changes.
+    growth: Mutex<Growth>,
     /// Set while a flush or compaction may need what was released.
     pub(super) is_lent: AtomicBool,
+}
+
+/// How the file gets its blocks.
+#[derive(Clone, Copy, Debug)]
+enum Growth {
+    /// From this function, which is given the new length.
+    Allocate(fn(&File, u64) -> rustix::io::Result<()>),
+    Write,
 }
 
 impl Ballast {
     /// Returns an empty ballast, and touches no file.
     pub(super) fn new(folder: &Path) -> Self {
-        Ballast { path: folder.join(NAME), bytes: 0.into(), changing: Mutex::new(()), is_lent: false.into() }
+        let growth = Growth::Allocate(|file, length| fallocate(file, FallocateFlags::empty(), 0, length));
+        Ballast { path: folder.join(NAME), bytes: 0.into(), growth: Mutex::new(growth), is_lent: false.into() }
     }
 
     /// Deletes the file of an earlier process.
@@ -46,41 +66,79 @@ impl Ballast {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// Grows to this size, unless it is lent.
+    /// Counts its blocks again. ZFS reports them seconds after the write, and an operator may delete the file.
+    pub(super) fn recount(&self) -> io::Result<()> {
+        let _changing = self.growth.lock();
+        self.count()
+    }
+
+    /// Grows towards this size, unless it is lent. Where it has to be written, that takes several calls.
     pub(super) fn grow_to(&self, bytes: u64) -> io::Result<()> {
-        let _changing = self.changing.lock();
+        let mut growth = self.growth.lock();
         if bytes <= self.bytes() || self.is_lent.load(Ordering::Relaxed) {
             return Ok(());
         }
         let file = OpenOptions::new().write(true).create(true).truncate(false).open(&self.path)?;
-        if let Err(error) = fallocate(&file, FallocateFlags::empty(), 0, bytes) {
+        let length = file.metadata()?.len();
+        if length < bytes
+            && let Err(error) = growth.extend(&file, length, bytes)
+        {
             // A part may have been allocated.
-            file.set_len(self.bytes())?;
-            return Err(error.into());
+            file.set_len(length)?;
+            return Err(error);
         }
-        self.bytes.store(bytes, Ordering::Relaxed);
-        Ok(())
+        self.count()
     }
 
     /// Frees up to this many bytes.
     pub(super) fn release(&self, bytes: u64) -> io::Result<()> {
-        let _changing = self.changing.lock();
-        let left = self.bytes().saturating_sub(bytes);
-        if left < self.bytes() {
-            self.bytes.store(left, Ordering::Relaxed);
-            match OpenOptions::new().write(true).open(&self.path) {
-                // An operator has deleted it.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => self.bytes.store(0, Ordering::Relaxed),
-                file => file?.set_len(left)?,
-            }
+        let _changing = self.growth.lock();
+        match OpenOptions::new().write(true).open(&self.path) {
+            Ok(file) => file.set_len(file.metadata()?.len().saturating_sub(bytes))?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
         }
+        self.count()
+    }
+
+    fn count(&self) -> io::Result<()> {
+        let bytes = match fs::metadata(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
+            file => held_bytes(&file?),
+        };
+        self.bytes.store(bytes, Ordering::Relaxed);
         Ok(())
     }
 }
 
+impl Growth {
+    /// Extends a file of this length towards the wanted one.
+    fn extend(&mut self, file: &File, length: u64, wanted: u64) -> io::Result<()> {
+        if let Growth::Allocate(allocate) = *self {
+            match allocate(file, wanted) {
+                Ok(()) if held_bytes(&file.metadata()?) >= wanted => return Ok(()),
+                Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
+                Err(error) => return Err(error.into()),
+            }
+            tracing::info!("fallocate reserves no space on this file system, so the ballast is written");
+            *self = Growth::Write;
+            file.set_len(length)?;
+        }
+        let mut noise = vec![0; usize::try_from(WRITE_STEP_BYTES.min(wanted - length)).expect("a step fits in memory")];
+        aws_lc_rs::rand::fill(&mut noise).expect("the system has a source of randomness");
+        file.write_all_at(&noise, length)?;
+        // Some file systems take the blocks, or find that there are none, only now.
+        file.sync_data()
+    }
+}
+
+fn held_bytes(file: &Metadata) -> u64 {
+    file.len().min(file.blocks().saturating_mul(BLOCK_BYTES))
+}
+
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::MetadataExt;
+    use std::collections::BTreeSet;
 
     use super::*;
 
@@ -97,6 +155,29 @@ mod tests {
         assert_eq!((taken_mib(), ballast.bytes()), (5, 5 << 20));
         Ballast::remove(folder.path()).unwrap();
         ballast.release(1).unwrap();
+        assert_eq!(ballast.bytes(), 0);
+    }
+
+    #[test]
+    fn it_is_written_in_steps_and_cannot_be_compressed_where_fallocate_takes_no_blocks() {
+        let sparse = Growth::Allocate(|file, length| rustix::fs::ftruncate(file, length));
+        for growth in [sparse, Growth::Allocate(|_, _| Ok(())), Growth::Allocate(|_, _| Err(Errno::OPNOTSUPP))] {
+            let folder = tempfile::tempdir().unwrap();
+            let ballast = Ballast { growth: Mutex::new(growth), ..Ballast::new(folder.path()) };
+            let held_mib = [(); 3].map(|()| ballast.grow_to(6 << 20).map(|()| ballast.bytes() >> 20).unwrap());
+            assert_eq!(held_mib, [4, 6, 6]);
+            let content = fs::read(&ballast.path).unwrap();
+            assert_eq!(BTreeSet::from_iter(content.chunks(4096)).len(), (6 << 20) / 4096, "no two blocks are alike");
+        }
+    }
+
+    #[test]
+    fn a_file_that_has_lost_its_blocks_counts_for_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let ballast = Ballast::new(folder.path());
+        ballast.grow_to(8 << 20).unwrap();
+        File::create(&ballast.path).unwrap().set_len(8 << 20).unwrap();
+        ballast.recount().unwrap();
         assert_eq!(ballast.bytes(), 0);
     }
 }

@@ -31,6 +31,7 @@ pub(crate) struct Disk {
     /// The number of open views.
     pub(super) views: AtomicUsize,
     pub(super) ballast: Ballast,
+    pub(super) root_reserve: super::space::RootReserve,
     /// The number of reads of bodies that have met damage.
     pub(super) failed_bodies: AtomicU64,
     unsynced: WriteOptions,
@@ -74,6 +75,7 @@ impl Disk {
         let compaction_bytes = u64::try_from(sizes.compaction).expect("a size fits 64 bits");
         Disk {
             ballast: Ballast::new(db.path()),
+            root_reserve: super::space::RootReserve::new(db.path()),
             db,
             options,
             compaction_bytes,

@@ -5,17 +5,20 @@
 //!
 //! As the disk fills, first publishers stop, then [all other messages](Space::spare), and then
 //! [what can be put off](crate::LogStore::is_full). The rest is for freeing space, and a [ballast](super::ballast)
-//! keeps it from other programs.
+//! keeps it from other programs, also from those that may fill [root's reserve](root_reserve).
+
+mod root_reserve;
 
 use std::{
     io,
     path::Path,
-    sync::atomic::Ordering,
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
 
+pub(super) use self::root_reserve::RootReserve;
 use super::{Disk, RocksStore};
 use crate::{Error, Options, options::MIB, watch::Watch};
 
@@ -55,15 +58,18 @@ pub struct Space {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Free {
     bytes: u64,
-    /// What the store can write: that and the ballast, as far as there are inodes.
+    /// What the store counts on: that and what the ballast would add to it, as far as there are inodes.
     usable: u64,
+    /// What has to be freed before any of it is free for this process.
+    owed: u64,
 }
 
 impl Free {
-    /// `inodes` is the number of free ones, if the file system has a limit.
-    fn new(bytes: u64, ballast: u64, inodes: Option<u64>) -> Self {
+    /// `inodes` is the number of free ones, if the file system has a limit. The ballast counts up to `floor`: the rest is
+    /// kept for root's reserve, so publishers must not be promised it.
+    fn new(bytes: u64, owed: u64, ballast: u64, floor: u64, inodes: Option<u64>) -> Self {
         let in_files = inodes.filter(|inodes| *inodes < FEW_INODES).map_or(u64::MAX, |inodes| inodes * INODE_BYTES);
-        Free { bytes, usable: bytes.saturating_add(ballast).min(in_files) }
+        Free { bytes, usable: bytes.saturating_add(ballast.saturating_sub(owed).min(floor)).min(in_files), owed }
     }
 }
 
@@ -76,6 +82,21 @@ pub(super) struct Sizes {
     pub(super) wal: usize,
     /// Size of what one compaction writes, about.
     pub(super) compaction: usize,
+}
+
+/// What decides the size of the ballast, beside the disk.
+#[derive(Debug)]
+pub(super) struct Keeping {
+    /// Cleared when the file system has refused a ballast.
+    is_possible: AtomicBool,
+    /// The free space that operators want beside what the store needs, once that is known. Unit: bytes.
+    free_limit: Mutex<Option<u64>>,
+}
+
+impl Keeping {
+    pub(super) fn new() -> Self {
+        Keeping { is_possible: true.into(), free_limit: Mutex::new(None) }
+    }
 }
 
 /// Measures how fast the Raft logs grow.
@@ -130,24 +151,46 @@ impl RocksStore {
     /// # Errors
     /// When the file system does not say.
     pub fn space(&self) -> Result<Space, Error> {
+        self.disk.ballast.recount().map_err(|e| Error::disk("reading the size of the ballast", e))?;
         let free = self.disk.free()?;
         let (taken_in, floor) = (self.disk.taken_in(&self.watch), self.disk.floor_bytes());
         self.watch.set_full(free.usable < taken_in.saturating_add(floor));
         self.watch.set_tight(free.bytes < TIGHT_BYTES);
         let spare = free.usable.saturating_sub(taken_in).saturating_sub(floor + self.disk.compaction_bytes / 4);
-        if self.watch.is_tight()
-            && spare > 0
-            && self.can_have_ballast.load(Ordering::Relaxed)
-            && let Err(error) = self.disk.ballast.grow_to(floor)
-            && error.kind() != io::ErrorKind::StorageFull
-        {
-            tracing::warn!(%error, "cannot reserve disk space, so another program can take all of it");
-            self.can_have_ballast.store(false, Ordering::Relaxed);
-        }
         // Copies of replicas are left out: they stop by themselves, and would raise the alarm that makes them begin again.
         let ahead = self.pace.ahead(self.watch.appended_bytes(), Instant::now()).saturating_mul(TIMES_WRITTEN);
         let needed = taken_in.saturating_add(ahead).saturating_add(self.disk.compaction_bytes);
-        Ok(Space { free: free.bytes, needed: needed.saturating_add(free.bytes).saturating_sub(free.usable), spare })
+        let space =
+            Space { free: free.bytes, needed: needed.saturating_add(free.bytes).saturating_sub(free.usable), spare };
+        if self.keeping.is_possible.load(Ordering::Relaxed)
+            && let Err(error) = self.size_ballast(space)
+            && !is_for_lack_of_room(&error)
+        {
+            tracing::warn!(%error, "cannot reserve disk space, so another program can take all of it");
+            self.keeping.is_possible.store(false, Ordering::Relaxed);
+        }
+        Ok(space)
+    }
+
+    /// Tells the store how much free space has to stay beside what it needs, so that its ballast raises no alarm. Unit: bytes.
+    pub fn set_free_limit(&self, bytes: u64) {
+        *self.keeping.free_limit.lock() = Some(bytes);
+    }
+
+    /// On a tight disk, has the ballast hold the floor and a cover for root's reserve. Otherwise it gives the cover back.
+    fn size_ballast(&self, space: Space) -> io::Result<()> {
+        let (ballast, floor) = (&self.disk.ballast, self.disk.floor_bytes());
+        let cover = ballast.bytes().saturating_sub(floor);
+        if !self.watch.is_tight() {
+            return if cover > 0 { ballast.release(cover) } else { Ok(()) };
+        }
+        if space.spare == 0 {
+            return Ok(());
+        }
+        let limit = *self.keeping.free_limit.lock();
+        let Some(limit) = limit else { return ballast.grow_to(floor) };
+        let room = space.free.saturating_sub(space.needed).saturating_sub(limit);
+        ballast.grow_to(floor + self.disk.root_reserve.cover(cover, room))
     }
 
     /// Tells the store whether publishers are blocked for want of disk space. While they are, the store frees what it
@@ -182,17 +225,25 @@ impl Disk {
     fn free(&self) -> Result<Free, Error> {
         let there = rustix::fs::statvfs(self.db.path()).map_err(|e| Error::disk("reading the free disk space", e))?;
         let bytes = there.f_bavail.saturating_mul(there.f_frsize);
+        let owed = self.root_reserve.owed(there.f_bfree.saturating_mul(there.f_frsize), bytes);
+        self.root_reserve.report(owed, self.ballast.bytes());
         let bytes = self.fault.as_ref().map_or(bytes, |fault| fault.free_bytes(bytes));
-        Ok(Free::new(bytes, self.ballast.bytes(), (there.f_files > 0).then_some(there.f_favail)))
+        Ok(Free::new(
+            bytes,
+            owed,
+            self.ballast.bytes(),
+            self.floor_bytes(),
+            (there.f_files > 0).then_some(there.f_favail),
+        ))
     }
 
     /// Releases as much of the ballast as is lacking of this much free space. Returns the free space then. Unit: bytes.
     fn make_room(&self, bytes: u64) -> Result<u64, Error> {
-        let free = self.free_bytes()?;
-        if free >= bytes || self.ballast.bytes() == 0 {
+        let Free { bytes: free, owed, .. } = self.free()?;
+        if free >= bytes || self.ballast.bytes() <= owed {
             return Ok(free);
         }
-        self.ballast.release(bytes - free).map_err(|e| Error::disk("releasing reserved disk space", e))?;
+        self.ballast.release(bytes - free + owed).map_err(|e| Error::disk("releasing reserved disk space", e))?;
         self.free_bytes()
     }
 
@@ -209,14 +260,14 @@ impl Disk {
         Ok(self.free_bytes()? >= self.flush_bytes())
     }
 
-    /// Grows the ballast back towards this size as far as there is room, before another program takes it.
+    /// Grows the ballast back towards this size, up to the floor and as far as there is room, before another program takes it.
     pub(super) fn end_loan(&self, bytes: u64) -> Result<(), Error> {
         if !self.ballast.is_lent.swap(false, Ordering::Relaxed) {
             return Ok(());
         }
         let room = self.free_bytes()?.saturating_sub(self.flush_bytes());
-        match self.ballast.grow_to(bytes.min(self.ballast.bytes() + room)) {
-            Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
+        match self.ballast.grow_to(bytes.min(self.floor_bytes()).min(self.ballast.bytes() + room)) {
+            Err(error) if is_for_lack_of_room(&error) => Ok(()),
             grown => grown.map_err(|e| Error::disk("reserving disk space", e)),
         }
     }
@@ -248,6 +299,10 @@ impl Disk {
         }
         Ok(())
     }
+}
+
+fn is_for_lack_of_room(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 /// Size of the file system that holds a folder. Unit: bytes.
@@ -283,8 +338,14 @@ mod tests {
 
     #[test]
     fn the_ballast_is_usable_and_space_without_inodes_is_not() {
-        let usable = |inodes| Free::new(GIB, 7, inodes).usable;
+        let usable = |inodes| Free::new(GIB, 0, 7, 7, inodes).usable;
         assert_eq!([None, Some(FEW_INODES), Some(10), Some(0)].map(usable), [GIB + 7, GIB + 7, 10 << 20, 0]);
+    }
+
+    #[test]
+    fn the_ballast_counts_only_beyond_what_roots_reserve_lacks_and_up_to_the_floor() {
+        let usable = |(owed, ballast)| Free::new(0, owed, ballast, 16, None).usable;
+        assert_eq!([(0, 16), (10, 16), (30, 16), (30, 46), (0, 46)].map(usable), [16, 6, 0, 16, 16]);
     }
 
     #[test]

@@ -53,12 +53,13 @@ impl RocksStore {
         metrics::set_aside(self.path.parent().map_or(0, crate::damage::stores_set_aside));
     }
 
-    /// Size of everything that the store has on the disk, log files that wait to be used again included. Unit: bytes.
+    /// Size of all files of the store but its ballast, log files that wait to be used again included. Unit: bytes.
     ///
     /// # Errors
     /// When the folder cannot be read.
     pub fn disk_bytes(&self) -> Result<u64, Error> {
-        folder_bytes(&self.path).map_err(|e| Error::disk("reading the data directory", e))
+        let bytes = folder_bytes(&self.path).map_err(|e| Error::disk("reading the data directory", e))?;
+        Ok(bytes.saturating_sub(self.disk.ballast.bytes()))
     }
 
     /// Free space, for this process, of the file system that holds the store. Unit: bytes.

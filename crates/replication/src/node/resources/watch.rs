@@ -120,6 +120,7 @@ impl Replication {
                     "resource limits"
                 );
             }
+            store.set_free_limit(limit.disk_free);
             let is_due = memory_seen.is_none_or(|at| at.elapsed() >= MEMORY_ROUND);
             let is_tight = alarms.disk || is_low(last_space, limit.disk_free.saturating_add(AMPLE_BYTES), None);
             if (is_due || is_tight)
