@@ -81,8 +81,8 @@ fn write(root: &Path, folder: &Path, has_pgo: bool) -> Result<()> {
     make_empty(folder)?;
     let busybox = BusyBox::find()?;
     busybox.write_source(folder)?;
-    let versions = fs::read_to_string(root.join(notes::SOURCE))?;
-    fs::write(folder.join(notes::FILE), notes::of(VERSION, &versions)?)?;
+    let changelog = fs::read_to_string(root.join(notes::SOURCE))?;
+    fs::write(folder.join(notes::FILE), notes::of(VERSION, &changelog)?)?;
     let materials = serde_json::to_string_pretty(&materials::list(root, &busybox)?)?;
     fs::write(folder.join(format!("quorate-{VERSION}-{ARCH}.cdx.json")), materials + "\n")?;
 
