@@ -130,6 +130,11 @@ impl Api {
         self.get("/api/upgrade")
     }
 
+    /// Stores a hold, which keeps the cluster at its data format.
+    pub(crate) fn hold_upgrade(&self) -> Result<()> {
+        self.put("/api/upgrade/hold", &json!({}))
+    }
+
     /// Switches the cluster to the newest data format, despite any hold.
     pub(crate) fn finish_upgrade(&self) -> Result<()> {
         self.post("/api/upgrade/finish", &json!({}))

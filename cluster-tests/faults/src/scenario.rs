@@ -79,18 +79,18 @@ pub enum Release {
     Second,
     /// The third one, with data format 3.
     Third,
-    /// The last one, with data format 4.
+    /// The last one, or any other from 0.4.0 on that is given in its place.
     Last,
 }
 
 impl Release {
-    /// Returns the format of the release's data directory.
-    pub const fn data_format(self) -> u64 {
+    /// Returns the format of the release's data directory, unless its nodes have to be asked.
+    pub const fn data_format(self) -> Option<u64> {
         match self {
-            Release::First => 1,
-            Release::Second => 2,
-            Release::Third => 3,
-            Release::Last => 4,
+            Release::First => Some(1),
+            Release::Second => Some(2),
+            Release::Third => Some(3),
+            Release::Last => None,
         }
     }
 

@@ -72,6 +72,8 @@ const FULL_SECONDS: u64 = 25;
 const TEST_SEED: u64 = 1;
 /// The scenarios whose quick ones are in the first level of the tests.
 const PARTITIONS_AND_KILLS: [&str; 4] = ["S1", "S4", "S8", "S10"];
+/// The scenarios that start from `--old-binary`.
+const FROM_LAST_RELEASE: [&str; 3] = ["S21-upgrade", "S33-last", "S34-last"];
 
 /// Runs the part that every change must pass, with the binaries that are built: some scenarios, a few seconds each. The
 /// time without confirms is reported and not judged, since other tests share the machine.
@@ -100,7 +102,11 @@ pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
 /// Runs all scenarios with their time bounds, with the binaries that are built. It builds the earlier releases on demand.
 pub(crate) fn full(root: &Path, old_binary: PathBuf) -> Result<()> {
     let old_binary = Some(old_binary);
-    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, releases: true, ..untimed() })
+    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, releases: true, ..untimed() })?;
+    // The fourth release has no flag of its own, and takes the place of the last.
+    let Some(fourth) = released::broker(root, released::FOURTH, Build::Unoptimised)? else { return Ok(()) };
+    let scenario = FROM_LAST_RELEASE.map(str::to_owned).into();
+    start(root, &FaultsArgs { seconds: FULL_SECONDS, scenario, old_binary: Some(fourth), ..untimed() })
 }
 
 fn untimed() -> FaultsArgs {

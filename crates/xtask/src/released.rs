@@ -12,8 +12,10 @@ use anyhow::{Context, Result};
 
 use crate::{cargo, paths, shell, tools};
 
-/// The commit of the last release, which has data format 4.
-pub(crate) const LAST: &str = "898aa8d8";
+/// The commit of the last release, which has data format 5.
+pub(crate) const LAST: &str = "9115acda";
+/// The commit of the fourth release, which has data format 4.
+pub(crate) const FOURTH: &str = "898aa8d8";
 /// The commit of the third release, which has data format 3.
 pub(crate) const THIRD: &str = "97f88e88";
 /// The commit of the second release, which has data format 2.
@@ -51,14 +53,9 @@ impl Build {
                 "--config=profile.test.debug-assertions=false",
                 "--config=profile.test.overflow-checks=false",
             ],
-            Build::Optimised => &[
-                "--workspace",
-                "--features=tokio/full,tokio/test-util",
-                "--config=profile.dev.incremental=false",
-                // In the releases, messages pass this crate, and the allocator is in `quorate`.
-                "--config=profile.dev.package.replication.opt-level=3",
-                "--config=profile.dev.package.quorate.opt-level=1",
-            ],
+            Build::Optimised => {
+                &["--workspace", "--features=tokio/full,tokio/test-util", "--config=profile.dev.incremental=false"]
+            }
         }
     }
 }
@@ -95,7 +92,7 @@ fn compile(root: &Path, sources: &Path, program: &str, build: Build) -> Result<(
 
 /// Checks that programs written against the library crates of the last two releases still compile.
 pub(crate) fn check_rust_api(root: &Path) -> Result<()> {
-    for commit in [LAST, THIRD] {
+    for commit in [LAST, FOURTH] {
         let Some(sources) = sources(root, commit)? else { continue };
         let mut check = cargo::command(root, &["semver-checks", "--release-type", "minor", "--baseline-root"])?;
         check.arg(sources).args(LIBRARIES.iter().flat_map(|name| ["--package", name]));

@@ -51,7 +51,9 @@ pub(super) const FROM_FIRST: Scenario =
 
 /// The data format of the tested version.
 pub(crate) const DATA_FORMAT: u64 = 5;
-/// How long the nodes may take to switch to it.
+/// The first format in which the cluster stores a hold. Before it, the settings of a node have it.
+const STORED_HOLD_FORMAT: u64 = 5;
+/// How long the nodes may take to switch the format.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long S33 stays in each state of the cluster. Every stream client reconnects in that time.
 const DWELL: Duration = Duration::from_secs(3);
@@ -66,22 +68,32 @@ const fn restarted(id: &'static str, title: &'static str, release: Release) -> S
     Scenario::new(id, title, Need::Processes, with_restarts).upgrading(release)
 }
 
-/// Upgrades all nodes while the first holds the upgrade, and downgrades them all. In a second round the last node holds
-/// it, until it is finished through the API. After that, the release must refuse a node's data.
+/// Upgrades all nodes while the upgrade is held, and downgrades them all. A second round is finished through the API.
+/// After that, the release must refuse a node's data if that has a newer format, and otherwise run on it.
 fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
     // Only the last release is built optimised, so only this scenario has a bound.
     let bound = Some(bounds::HAND_OVER);
     let mut upgrade = Upgrade::begin(stage, true)?;
-    stage.world.hold_upgrade(&[1], Hold::Upgrade);
+    let (first, second): (&[usize], &[usize]) = if upgrade.old_format >= STORED_HOLD_FORMAT {
+        stage.world.api(1).hold_upgrade().context("cannot hold the upgrade")?;
+        (&[], &[])
+    } else {
+        (&[1], &[3])
+    };
+    stage.world.hold_upgrade(first, Hold::Upgrade);
     upgrade.restart_each(stage, Version::New, bound)?;
-    upgrade.wait_for_hold(stage, &[1])?;
+    upgrade.wait_for_hold(stage, first)?;
     upgrade.restart_each(stage, Version::Old, bound)?;
     upgrade.ensure_old_format(stage)?;
-    stage.world.hold_upgrade(&[3], Hold::Upgrade);
+    stage.world.hold_upgrade(second, Hold::Upgrade);
     upgrade.restart_each(stage, Version::New, bound)?;
-    upgrade.wait_for_hold(stage, &[3])?;
+    upgrade.wait_for_hold(stage, second)?;
     stage.world.api(1).finish_upgrade().context("cannot finish the upgrade")?;
     upgrade.wait_for_switch(stage)?;
+    if upgrade.old_format == DATA_FORMAT {
+        upgrade.restart(stage, 2, Version::Old, bound)?;
+        return upgrade.finish(stage);
+    }
     stage.fault("node2 is refused by the old version, and gets the new one".to_owned(), bound, |stage| {
         upgrade.disturb(2);
         stage.world.stop(2)?;
@@ -129,7 +141,8 @@ fn with_restarts(stage: &mut Stage) -> Result<()> {
 
 /// The data that an upgrade must keep, and the clients that add to it.
 struct Upgrade {
-    release: Release,
+    /// The release's data format.
+    old_format: u64,
     definitions: Value,
     backlog: Backlog,
     /// The signing keys and the stream's clients. The first release has neither, so they come with the switch.
@@ -159,7 +172,9 @@ impl Upgrade {
         } else {
             None
         };
-        let mut upgrade = Upgrade { release, definitions, backlog, senders, newer_clients, records_senders, steps: 0 };
+        let old_format = release.data_format().map_or_else(|| api.data_format(), Ok)?;
+        let mut upgrade =
+            Upgrade { old_format, definitions, backlog, senders, newer_clients, records_senders, steps: 0 };
         upgrade.step(stage)?;
         Ok(upgrade)
     }
@@ -204,12 +219,12 @@ impl Upgrade {
     fn ensure_old_format(&self, stage: &Stage) -> Result<()> {
         for node in stage.world.all() {
             let format = stage.world.api(node).data_format()?;
-            ensure!(format <= self.release.data_format(), "node{node} has switched to data format {format} too early");
+            ensure!(format <= self.old_format, "node{node} has switched to data format {format} too early");
         }
         Ok(())
     }
 
-    /// Waits until every node reports that all are upgraded, and that just these hold the upgrade.
+    /// Waits until every node reports that all are upgraded, and that just these hold the upgrade, or if none, a stored hold.
     fn wait_for_hold(&self, stage: &mut Stage, holders: &[usize]) -> Result<()> {
         let node = |node: usize| {
             json!({
@@ -219,8 +234,8 @@ impl Upgrade {
         };
         let nodes: Vec<_> = stage.world.all().into_iter().map(node).collect();
         let expected = json!({
-            "state": "held", "data_format": self.release.data_format(), "latest_data_format": DATA_FORMAT,
-            "hold": false, "nodes": nodes,
+            "state": "held", "data_format": self.old_format, "latest_data_format": DATA_FORMAT,
+            "hold": holders.is_empty(), "nodes": nodes,
         });
         wait_for_status(stage, &expected)?;
         self.ensure_old_format(stage)

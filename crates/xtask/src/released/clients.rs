@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Build, FIRST, LAST, SECOND, THIRD, compile, folder, sources};
+use super::{Build, FIRST, FOURTH, LAST, SECOND, THIRD, compile, folder, sources};
 use crate::{cargo, paths};
 
 /// The tests that fail because their old result was wrong.
@@ -13,10 +13,11 @@ const CORRECTED: &str = "cluster-tests/compatibility/corrected.txt";
 const RUNNER: &str = "released-conformance";
 const PORT_OFFSET: &str = "1300";
 /// The parts of each release's runner in which clients check what the broker answers.
-const PARTS: [(&str, &str); 4] = [
+const PARTS: [(&str, &str); 5] = [
     (FIRST, "stock,bad-input,edges,behaviours"),
     (SECOND, "stock,bad-input,edges,behaviours"),
     (THIRD, "stock,bad-input,edges,behaviours,conversions,amqp10,mqtt,stomp,zeromq"),
+    (FOURTH, "stock,bad-input,edges,behaviours,conversions,amqp10,mqtt,stomp,zeromq"),
     (LAST, "stock,bad-input,edges,behaviours,conversions,amqp10,mqtt,stomp,zeromq"),
 ];
 
@@ -46,7 +47,7 @@ pub(crate) fn run(root: &Path, broker: &Path) -> Result<()> {
         let Some(sources) = sources(root, commit)? else { continue };
         let mut runner = Command::new(folder(commit)?.join(RUNNER));
         runner.current_dir(sources).arg("--broker").arg(broker).args(["--only", parts, "--port-offset", PORT_OFFSET]);
-        runner.args([THIRD, LAST].contains(&commit).then_some("--quick"));
+        runner.args([THIRD, FOURTH, LAST].contains(&commit).then_some("--quick"));
         // Each release installs its own versions of the clients.
         let output = runner.env("XDG_CACHE_HOME", folder(commit)?.join("cache")).output()?;
         let printed = String::from_utf8_lossy(&output.stdout);

@@ -330,7 +330,7 @@ fn with_release(root: &Path, is_full: bool, work: impl FnOnce(PathBuf) -> Result
 }
 
 fn build_earlier_releases(root: &Path) -> Result<()> {
-    for commit in [released::THIRD, released::SECOND, released::FIRST] {
+    for commit in [released::FOURTH, released::THIRD, released::SECOND, released::FIRST] {
         released::broker(root, commit, Build::Unoptimised)?;
     }
     released::clients::build(root)
