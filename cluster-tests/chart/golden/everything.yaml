@@ -196,7 +196,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 99010a6e2c5fe641ae65b5351ac2c97895516bbf1abd184e15e5dff7cfe1945f
+    checksum/secrets: 83ec0403e327cce67488b0769f49ca6faf57486484543b3ab2ed1dfa47024280
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -679,7 +679,7 @@ spec:
           value: "false"
         - name: TMPDIR
           value: /var/lib/quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -893,7 +893,7 @@ spec:
               optional: true
         - name: QUORATE_SCALE_DOWN_STATEFUL_SET
           value: mq-quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -955,10 +955,10 @@ spec:
         - --common-name
         - mq-quorate
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
-        image: quorate:0.5.0
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -1037,7 +1037,7 @@ spec:
                 secretKeyRef:
                   key: username
                   name: mq-quorate-admin
-            image: quorate:0.5.0
+            image: quorate:0.6.0
             imagePullPolicy: IfNotPresent
             name: quorate
             resources:
@@ -1452,7 +1452,7 @@ spec:
           name: mq-quorate-admin
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.5.0
+    image: quorate:0.6.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:

@@ -246,7 +246,7 @@ spec:
           value: /etc/quorate-peer-tls/ca.crt
         - name: TMPDIR
           value: /var/lib/quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -395,7 +395,7 @@ spec:
           name: mq-login
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.5.0
+    image: quorate:0.6.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:

@@ -85,7 +85,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 0baf3e33ed291a3a406d1a9950059e9aa465eefa0df1666c9430174cca5a5e79
+    checksum/secrets: 76596ea7723b9b2fb3765b49ce640e54fa7a7eddd224ae2016c3be346f2c5eb5
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -361,7 +361,7 @@ spec:
           value: /etc/quorate-peer-tls/ca.crt
         - name: TMPDIR
           value: /var/lib/quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -533,7 +533,7 @@ spec:
               optional: true
         - name: QUORATE_SCALE_DOWN_STATEFUL_SET
           value: mq-quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -591,10 +591,10 @@ spec:
         - --common-name
         - mq-quorate
         - --login
-        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3Mg==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
+        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3Mg==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
-        image: quorate:0.5.0
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -656,7 +656,7 @@ spec:
           name: mq-quorate-admin
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.5.0
+    image: quorate:0.6.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:

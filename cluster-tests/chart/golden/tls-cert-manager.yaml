@@ -107,7 +107,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 63a1cc471638ac290bd75c61d273ae683ee5170a01ae4b9446a5777f4aa8c985
+    checksum/secrets: 6ed26ecee4f9ffb441d934ed3e2aa0fe9f0fc4368b8d7984145e841cb2196868
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -395,7 +395,7 @@ spec:
           value: "off"
         - name: TMPDIR
           value: /var/lib/quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -570,7 +570,7 @@ spec:
           value: /etc/quorate-tls/ca.crt
         - name: QUORATE_SCALE_DOWN_STATEFUL_SET
           value: mq-quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -637,8 +637,8 @@ spec:
         - --common-name
         - mq-quorate
         - --login
-        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcHM6Ly9hZG1pbjp7cGFzc3dvcmR9QG1xLXF1b3JhdGUubWVzc2FnaW5nLnN2Yzo1Njcx\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3MQ==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcHM6Ly9hZG1pbjp7cGFzc3dvcmR9QG1xLXF1b3JhdGUubWVzc2FnaW5nLnN2Yzo1Njcx\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
-        image: quorate:0.5.0
+        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcHM6Ly9hZG1pbjp7cGFzc3dvcmR9QG1xLXF1b3JhdGUubWVzc2FnaW5nLnN2Yzo1Njcx\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3MQ==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcHM6Ly9hZG1pbjp7cGFzc3dvcmR9QG1xLXF1b3JhdGUubWVzc2FnaW5nLnN2Yzo1Njcx\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -771,7 +771,7 @@ spec:
       value: /etc/quorate-tls/ca.crt
     - name: QUORATE_TEST_AMQP
       value: amqps://mq-quorate.messaging.svc:5671
-    image: quorate:0.5.0
+    image: quorate:0.6.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:

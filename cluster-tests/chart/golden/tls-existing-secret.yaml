@@ -108,7 +108,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: b6fbdbb0a193cba3d44d0693daf5d108cee13761c6a3dc67872ecd3973e6dee7
+    checksum/secrets: 00f2f24ec6a7e722232aa337150ac1f3e2311c189c94d5d0d29c84eedd7d7e93
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -407,7 +407,7 @@ spec:
           value: "*:15671"
         - name: TMPDIR
           value: /var/lib/quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -582,7 +582,7 @@ spec:
               optional: true
         - name: QUORATE_SCALE_DOWN_STATEFUL_SET
           value: mq-quorate
-        image: quorate:0.5.0
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -640,8 +640,8 @@ spec:
         - --common-name
         - mq-quorate
         - --login
-        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3Mg==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
-        image: quorate:0.5.0
+        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3Mg==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
+        image: quorate:0.6.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -703,7 +703,7 @@ spec:
           name: mq-quorate-admin
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.5.0
+    image: quorate:0.6.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:
