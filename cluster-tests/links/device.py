@@ -16,11 +16,11 @@ def text(value: str) -> bytes:
 class Device:
     """A persistent session whose packets are shorter than 128 bytes."""
 
-    def __init__(self, site: Site, port: int, name: str) -> None:
+    def __init__(self, site: Site, port: int, name: str, will: tuple[str, str] | None = None) -> None:
         self.socket = socket.create_connection((HOST, port), TIMEOUT_S)
         self.reader = self.socket.makefile("rb")
-        login = text(name) + text(f"{site.name}:guest") + text("guest")
-        self.send(CONNECT, text("MQTT") + b"\x04\xc0\0\0" + login)
+        login = b"".join(map(text, [name, *(will or ()), f"{site.name}:guest", "guest"]))
+        self.send(CONNECT, text("MQTT") + bytes([4, 0xCC if will else 0xC0, 0, 0]) + login)
         assert self.expect(CONNACK)[1] == 0
 
     def send(self, kind: int, body: bytes) -> None:

@@ -97,6 +97,8 @@ enum Part {
     Stomp,
     /// ZeroMQ with pyzmq and raw frames (needs --broker)
     Zeromq,
+    /// The data directories and backups of all releases; without --quick, each directory in each way (needs --broker)
+    Golden,
     /// Two of three nodes are gone (needs --broker)
     Minority,
     /// kill -9 of all nodes at once (needs --broker)
@@ -181,7 +183,14 @@ impl Part {
     fn starts_own_nodes(self) -> bool {
         matches!(
             self,
-            Part::Secure | Part::Senders | Part::Links | Part::Mqtt | Part::Stomp | Part::Zeromq | Part::Life
+            Part::Secure
+                | Part::Senders
+                | Part::Links
+                | Part::Mqtt
+                | Part::Stomp
+                | Part::Zeromq
+                | Part::Golden
+                | Part::Life
         )
     }
 }
@@ -229,6 +238,7 @@ impl Target<'_> {
             (Part::Mqtt, Some(broker)) => protocols::MQTT.run(root, broker, args.port_offset, report)?,
             (Part::Stomp, Some(broker)) => protocols::STOMP.run(root, broker, args.port_offset, report)?,
             (Part::Zeromq, Some(broker)) => protocols::ZEROMQ.run(root, broker, args.port_offset, report)?,
+            (Part::Golden, Some(broker)) => protocols::GOLDEN.run(root, broker, args.port_offset, report)?,
             (Part::Minority, Some(_)) => minority::run(cluster, report),
             (Part::PowerLoss, Some(_)) => power_loss::run(cluster, report),
             (Part::Life, Some(broker)) => {

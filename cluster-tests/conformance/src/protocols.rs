@@ -1,4 +1,4 @@
-//! Runs the tests in `protocols/`, which has a folder for each protocol. They start clusters of their own.
+//! Runs the tests in `protocols/`, which has a folder for each protocol, and in `cluster-tests/golden`. They start clusters of their own.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -11,22 +11,28 @@ use crate::{
     stock::install_node_program,
 };
 
-const TIMEOUT: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = Duration::from_secs(1800);
+const PROTOCOLS: &str = "conformance/protocols";
 
-/// A protocol's tests. Their folder has `requirements.txt`, and may have a program for Node.js in `node/`.
+/// A folder of tests, which has `requirements.txt`, and may have a program for Node.js in `node/`.
 #[derive(Clone, Copy, Debug)]
 pub struct Suite {
+    /// The folder above it, from `cluster-tests`.
+    parent: &'static str,
     folder: &'static str,
     /// The programs that the tests run, each with its Debian package.
     programs: &'static [(&'static str, &'static str)],
 }
 
 /// The tests of MQTT.
-pub const MQTT: Suite = Suite { folder: "mqtt", programs: &[("mosquitto_pub", "mosquitto-clients")] };
+pub const MQTT: Suite =
+    Suite { parent: PROTOCOLS, folder: "mqtt", programs: &[("mosquitto_pub", "mosquitto-clients")] };
 /// The tests of STOMP.
-pub const STOMP: Suite = Suite { folder: "stomp", programs: &[] };
+pub const STOMP: Suite = Suite { parent: PROTOCOLS, folder: "stomp", programs: &[] };
 /// The tests of ZeroMQ.
-pub const ZEROMQ: Suite = Suite { folder: "zeromq", programs: &[] };
+pub const ZEROMQ: Suite = Suite { parent: PROTOCOLS, folder: "zeromq", programs: &[] };
+/// The tests that open the data directories and backups of the releases.
+pub const GOLDEN: Suite = Suite { parent: "", folder: "golden", programs: &[] };
 
 impl Suite {
     /// Installs the clients and runs the tests.
@@ -34,7 +40,7 @@ impl Suite {
     /// # Errors
     /// When a package for Python or Node.js cannot be installed.
     pub fn run(self, root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
-        let folder = root.join("cluster-tests/conformance/protocols").join(self.folder);
+        let folder = root.join("cluster-tests").join(self.parent).join(self.folder);
         let cache = paths::cache()?.join("conformance").join(self.folder);
         let requirements = fs::read_to_string(folder.join("requirements.txt"))?;
         let interpreter = python::environment(&cache.join("venv"), &requirements.lines().collect::<Vec<_>>())?;

@@ -26,6 +26,7 @@ const PYTHON_FOLDERS: &[&str] = &[
     "cluster-tests/conformance/protocols",
     "cluster-tests/conformance/python/conversions",
     "cluster-tests/containers",
+    "cluster-tests/golden",
     "cluster-tests/installers",
     "cluster-tests/links",
     "cluster-tests/manual",

@@ -30,15 +30,23 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/containers/", &["Python lints"]),
     ("cluster-tests/faults/", &["faults", "rolling upgrade"]),
     ("cluster-tests/fuzz/", &[]),
+    ("cluster-tests/golden/", &["Python lints", "conformance: golden", "compatibility"]),
     ("cluster-tests/installers/", &["Python lints"]),
     ("cluster-tests/links/packed/", &["conformance: links", "compatibility", "chart: pods"]),
     ("cluster-tests/links/format-1.backup", &["conformance: links", "compatibility", "chart: pods"]),
     ("cluster-tests/links/format-2.backup", &["conformance: links", "compatibility"]),
     (
         "cluster-tests/links/brokers.py",
-        &["Python lints", "conformance: links", "conformance: mqtt", "conformance: stomp", "conformance: zeromq"],
+        &[
+            "Python lints",
+            "conformance: golden",
+            "conformance: links",
+            "conformance: mqtt",
+            "conformance: stomp",
+            "conformance: zeromq",
+        ],
     ),
-    ("cluster-tests/links/", &["Python lints", "conformance: links"]),
+    ("cluster-tests/links/", &["Python lints", "conformance: golden", "conformance: links"]),
     ("cluster-tests/manual/", &["Python lints", "manual: "]),
     ("cluster-tests/nats/", &["Go lints"]),
     ("cluster-tests/openstack/", &["Python lints"]),
@@ -90,7 +98,10 @@ const PATHS: &[(&str, &[&str])] = &[
     // The operators' side.
     ("crates/management/", OPERATIONS),
     ("crates/api-documents/", OPERATIONS),
-    ("crates/archive/", &["conformance: links", "compatibility", "simulation: special seeds", "chart: pods"]),
+    (
+        "crates/archive/",
+        &["conformance: golden", "conformance: links", "compatibility", "simulation: special seeds", "chart: pods"],
+    ),
     ("crates/identity/", &["conformance: senders", "management UI in a browser"]),
     ("crates/certs/", TLS),
     ("crates/tls/", TLS),
@@ -162,6 +173,7 @@ const STREAM: &[&str] =
 const MQTT: &[&str] = &["conformance: mqtt", "compatibility", "faults: the others", "simulation: special seeds"];
 const CORE: &[&str] = &["conformance: ", "compatibility", "faults: partitions and kills", "manual: ", "simulation"];
 const REPLICATION: &[&str] = &[
+    "conformance: golden",
     "conformance: life",
     "conformance: links",
     "conformance: minority",
@@ -177,6 +189,7 @@ const MACHINES: &[&str] = &[
     "conformance: behaviours",
     "conformance: conversions",
     "conformance: edges",
+    "conformance: golden",
     "conformance: links",
     "conformance: mqtt",
     "conformance: stock",

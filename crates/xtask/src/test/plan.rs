@@ -24,6 +24,8 @@ pub(super) type Stage = Vec<Lane>;
 const CLIENT_PORTS: u16 = 1000;
 const SENDER_PORTS: u16 = 1100;
 const TOOL_PORTS: u16 = 1200;
+/// Below the range of `links`, which can run beside it.
+const GOLDEN_PORTS: u16 = 900;
 
 /// The minimum number of test threads. Tests with several nodes mostly wait, so two threads do not keep two cores busy.
 const TEST_THREADS_MIN: usize = 4;
@@ -152,6 +154,7 @@ fn cluster_tests(is_full: bool) -> Stage {
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect();
     let python_lints = step("Python lints", lints::check_python).reading(&lints::PYTHON_INPUTS);
     let mut senders = vec![python_lints.needing(Built::Nothing).quick(), part("senders", SENDER_PORTS)];
+    senders.push(part("golden", GOLDEN_PORTS));
     // These four take their ports from one range.
     let protocols = ["links", "mqtt", "stomp", "zeromq"].map(|name| part(name, SENDER_PORTS));
     let tools = [
