@@ -54,7 +54,8 @@ HISTORIES = {f"release-{n}-logs": History([Stage(n, n)], LOGS, has_backup=n >= 3
 HISTORIES |= {f"release-{n}-checkpoints": History([Stage(n, n, True)], CHECKPOINTS) for n in range(1, 6)}
 HISTORIES |= {
     "upgraded-from-1-to-5": History([Stage(n, n, n == 1) for n in range(1, 6)], {OLD_CHECKPOINTS}),
-    "missed-switch-from-3-to-5": History([Stage(3, 3, True), Stage(5, 3, False, HELD)], {MISSED_SWITCH}),
+    "upgraded-from-4-to-5": History([Stage(4, 4, True), Stage(5, 5)], {OLD_CHECKPOINTS}),
+    "missed-switch-from-1-to-5": History([Stage(1, 1, True), Stage(5, 1, False, HELD)], {MISSED_SWITCH}),
     "format-1-by-senders": History([Stage(5, 1, False, {"senders.record": False})], LOGS, has_backup=True),
     "held-at-2": History([Stage(2, 2), Stage(5, 2, True, HELD)], CHECKPOINTS, has_backup=True),
     "held-at-4": History([Stage(4, 4, True), Stage(5, 4, False, HELD)], set()),
