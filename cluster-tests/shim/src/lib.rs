@@ -1,14 +1,16 @@
-//! A library between a node and its kernel, which makes the node's wall clock wrong, its syncs slow or failing, and
-//! one of its files unreadable.
+//! A library between a node and its kernel, which makes the node's wall clock wrong, its syncs slow or failing,
+//! one of its files unreadable, or any one file operation fail.
 //!
-//! It is loaded before the C library (`LD_PRELOAD`) and takes the place of `clock_gettime`, `time`, `fsync`, `fdatasync`, and
-//! the functions that read files (`reads`).
+//! It is loaded before the C library (`LD_PRELOAD`) and takes the place of `clock_gettime`, `time`, `fsync`, `fdatasync`,
+//! the functions that read files (`reads`), and the other file operations (`files`).
 //! What it does is in a file that the environment variable [`VARIABLE`] names, and that whoever makes the faults shares
 //! with it. The file holds the [`Orders`] and can be written to at any time; without it these functions do what the C
 //! library's do. Processes in which this library is not loaded notice nothing, which no change of the machine's own
 //! clock could promise.
 
+mod files;
 mod reads;
+mod sweep;
 
 use std::{
     ffi::{CStr, c_int, c_void},
@@ -21,13 +23,16 @@ use std::{
 
 use libc::{clockid_t, timespec};
 
+use self::sweep::Target;
+pub use self::sweep::{Sweep, Text};
+
 /// The environment variable that names the file with the orders.
 pub const VARIABLE: &CStr = c"QUORATE_FAULTS_SHIM";
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 const MICROS_PER_SECOND: u64 = 1_000_000;
 
 /// The orders, with which the file begins. Numbers are in the machine's own order of bytes.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 #[repr(C)]
 pub struct Orders {
     /// How far the node's wall clock is from the kernel's. Unit: nanoseconds.
@@ -46,6 +51,8 @@ pub struct Orders {
     pub failed_reads: AtomicU64,
     /// The `errno` of those reads; zero for EIO.
     pub read_error: AtomicU64,
+    /// Which file operations below a folder fail.
+    pub sweep: Sweep,
 }
 
 /// Returns the orders; maps the file at the first call. `None` when there is no file.
@@ -63,7 +70,8 @@ fn map() -> Option<&'static Orders> {
         if name.is_null() {
             return None;
         }
-        let file = libc::open(name, libc::O_RDWR | libc::O_CLOEXEC);
+        // This library's own `open` would ask for the orders.
+        let file = libc::syscall(libc::SYS_openat, libc::AT_FDCWD, name, libc::O_RDWR | libc::O_CLOEXEC) as c_int;
         if file < 0 {
             return None;
         }
@@ -158,6 +166,10 @@ pub unsafe extern "C" fn fdatasync(file: c_int) -> c_int {
 }
 
 fn sync(name: &CStr, found: &AtomicUsize, file: c_int) -> c_int {
+    // SAFETY: there is no path.
+    if unsafe { sweep::fails("sync", || Target::Open(file)) } {
+        return -1;
+    }
     if let Some(orders) = orders() {
         orders.syncs.fetch_add(1, Relaxed);
         if orders.sync_errors.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {

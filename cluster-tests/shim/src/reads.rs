@@ -1,38 +1,24 @@
 //! The functions with which RocksDB and Rust's standard library read files. They fail for the file that the
-//! [`Orders`](crate::Orders) name.
+//! [`Orders`](crate::Orders) name, and in a [sweep](crate::sweep).
 
 use std::{
-    ffi::{CStr, c_int, c_uint, c_void},
-    mem::{self, MaybeUninit},
-    sync::atomic::{AtomicUsize, Ordering::Relaxed},
+    ffi::{c_int, c_uint, c_void},
+    mem::MaybeUninit,
+    sync::atomic::Ordering::Relaxed,
 };
 
 use libc::{FILE, iovec, loff_t, off_t, off64_t, size_t, ssize_t};
 
-use crate::{next, orders};
+use crate::{
+    files::failing,
+    orders,
+    sweep::{self, Target},
+};
 
-/// Defines a function of the C library that returns `$failure` if the descriptor `$file` is the unreadable file's.
+/// Defines a function of the C library that returns `$failure` if a read from the descriptor `$file` is to fail.
 macro_rules! failing_read {
     ($name:ident($($argument:ident: $type:ty),* $(,)?) -> $result:ty, $file:expr, $failure:expr) => {
-        /// Reads as the C library's function of this name does, unless the file is unreadable.
-        ///
-        /// # Safety
-        /// As for that function.
-        #[unsafe(no_mangle)]
-        unsafe extern "C" fn $name($($argument: $type),*) -> $result {
-            static NEXT: AtomicUsize = AtomicUsize::new(0);
-            const NAME: &CStr = match CStr::from_bytes_with_nul(concat!(stringify!($name), "\0").as_bytes()) {
-                Ok(name) => name,
-                Err(_) => panic!("a name has no zero"),
-            };
-            if fails(|| $file) {
-                return $failure;
-            }
-            let address = next(NAME, &NEXT) as *const c_void;
-            type Real = unsafe extern "C" fn($($type),*) -> $result;
-            // SAFETY: this is the signature of the C library's function, and the caller has met its conditions.
-            unsafe { mem::transmute::<*const c_void, Real>(address)($($argument),*) }
-        }
+        failing!($name($($argument: $type),*) -> $result, fails(|| $file), $failure);
     };
 }
 
@@ -69,7 +55,11 @@ failing_read!(
 );
 
 /// Returns whether a read from this descriptor is to fail. If so, counts it and sets `errno`.
-fn fails(file: impl FnOnce() -> c_int) -> bool {
+fn fails(file: impl Fn() -> c_int) -> bool {
+    // SAFETY: there is no path.
+    if unsafe { sweep::fails("read", || Target::Open(file())) } {
+        return true;
+    }
     let Some(orders) = orders() else { return false };
     let inode = orders.unreadable_inode.load(Relaxed);
     if inode == 0 || identity(file()) != Some((orders.unreadable_device.load(Relaxed), inode)) {

@@ -89,9 +89,17 @@ pub(crate) fn partitions_and_kills(root: &Path) -> Result<()> {
     start(root, &FaultsArgs { quick: true, scenario: PARTITIONS_AND_KILLS.map(str::to_owned).into(), ..untimed() })
 }
 
-/// Runs the other scenarios of [`bounded`].
+/// Runs the other scenarios of [`bounded`], and the quick part of the repair sweep.
 pub(crate) fn other_quick_scenarios(root: &Path) -> Result<()> {
-    start(root, &FaultsArgs { quick: true, except: PARTITIONS_AND_KILLS.map(str::to_owned).into(), ..untimed() })
+    start(root, &FaultsArgs { quick: true, except: PARTITIONS_AND_KILLS.map(str::to_owned).into(), ..untimed() })?;
+    sweep_repairs(root, &["--quick"])
+}
+
+/// Runs `cluster-tests/repairs`, which fails each file operation of repairs, salvages and restores.
+fn sweep_repairs(root: &Path, args: &[&str]) -> Result<()> {
+    let mut command = Command::new(cargo::binary("repairs")?);
+    command.arg("--broker").arg(cargo::binary(cargo::BROKER)?).arg("--shim").arg(build_shim(root)?);
+    shell::run(command.args(args))
 }
 
 /// Runs the rolling upgrade from this binary as [`bounded`] runs its scenarios.
@@ -99,10 +107,11 @@ pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
     start(root, &FaultsArgs { scenario: vec!["S21-upgrade".to_owned()], old_binary: Some(old_binary), ..untimed() })
 }
 
-/// Runs all scenarios with their time bounds, with the binaries that are built. It builds the earlier releases on demand.
+/// Runs all scenarios with their time bounds, and the repair sweep, with the binaries that are built. It builds the earlier releases on demand.
 pub(crate) fn full(root: &Path, old_binary: PathBuf) -> Result<()> {
     let old_binary = Some(old_binary);
     start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, releases: true, ..untimed() })?;
+    sweep_repairs(root, &[])?;
     // The fourth release has no flag of its own, and takes the place of the last.
     let Some(fourth) = released::broker(root, released::FOURTH, Build::Unoptimised)? else { return Ok(()) };
     let scenario = FROM_LAST_RELEASE.map(str::to_owned).into();

@@ -50,6 +50,7 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/manual/", &["Python lints", "manual: "]),
     ("cluster-tests/nats/", &["Go lints"]),
     ("cluster-tests/openstack/", &["Python lints"]),
+    ("cluster-tests/repairs/", &["faults"]),
     ("cluster-tests/shim/", &["format", "build and lint the tests", "faults"]),
     ("cluster-tests/sim/", &["simulation"]),
     ("crates/page/tests/", &["management UI"]),

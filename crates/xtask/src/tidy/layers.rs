@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 57] = [
+const LAYERS: [(&str, u8); 58] = [
     ("types", 0),
     ("allocator", 0),
     ("capabilities", 0),
@@ -63,6 +63,7 @@ const LAYERS: [(&str, u8); 57] = [
     ("conformance", DEVELOPMENT + 1),
     ("faults", DEVELOPMENT + 1),
     ("fuzz", DEVELOPMENT + 1),
+    ("repairs", DEVELOPMENT + 1),
     ("sim", DEVELOPMENT + 1),
     ("packaging", DEVELOPMENT + 1),
 ];
