@@ -3,16 +3,13 @@
 //! Calls that change something queue an operation for the [writer](crate::writer); reads go straight to RocksDB.
 
 mod ballast;
-mod blank;
 mod chain;
-mod classify;
 mod collector;
 mod compactor;
 mod disk;
 pub(crate) mod examine;
 mod flush_size;
-mod log_file;
-mod manifest;
+mod internals;
 mod mark;
 mod open;
 mod read_only;
@@ -44,11 +41,16 @@ pub(crate) use self::{
     compactor::folder_bytes,
     disk::{Disk, Families},
     flush_size::FlushSize,
-    log_file::LogFile,
+    internals::log_file::LogFile,
     open::check_key,
     suspicion::suspect_blobs,
 };
-use self::{compactor::Compactor, seal::Seal, space::Pace};
+use self::{
+    compactor::Compactor,
+    internals::{blank, classify, manifest},
+    seal::Seal,
+    space::Pace,
+};
 pub use self::{space::Space, statistics::StorageStatistics};
 use crate::{
     Error, Options,

@@ -30,7 +30,7 @@ pub(super) fn database(
 ) -> RocksOptions {
     // Preallocated space is freed when a log file is closed, which happens inside a sync. The option has no setter.
     let db = RocksOptions::default().get_options_from_string("allow_fallocate=false");
-    // A table with [blank](super::blank) blocks has fewer records than it says.
+    // A table with [blank](super::internals::blank) blocks has fewer records than it says.
     let db = db.and_then(|mut db| db.get_options_from_string("compaction_verify_record_count=false"));
     let mut db = db.expect("RocksDB knows the option");
     db.create_if_missing(true);

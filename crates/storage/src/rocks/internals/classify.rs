@@ -38,12 +38,12 @@ const READS: [&str; 6] = [
 ];
 
 /// Classifies the error of a read.
-pub(super) fn of_read(operation: &'static str, error: &rocksdb::Error) -> Error {
+pub(crate) fn of_read(operation: &'static str, error: &rocksdb::Error) -> Error {
     if is_damage(&error.kind(), error.as_ref()) { unreadable(operation, error) } else { Error::disk(operation, error) }
 }
 
 /// Classifies the error of reading the message bodies of one entry.
-pub(super) fn of_body(group: GroupId, index: u64, error: &rocksdb::Error) -> Error {
+pub(crate) fn of_body(group: GroupId, index: u64, error: &rocksdb::Error) -> Error {
     if is_damage(&error.kind(), error.as_ref()) {
         Error::body(group, index, error)
     } else {
@@ -52,7 +52,7 @@ pub(super) fn of_body(group: GroupId, index: u64, error: &rocksdb::Error) -> Err
 }
 
 /// Classifies the error of a write, sync or flush.
-pub(super) fn of_write(operation: &'static str, error: &rocksdb::Error) -> Error {
+pub(crate) fn of_write(operation: &'static str, error: &rocksdb::Error) -> Error {
     if reports_damage(&error.kind(), error.as_ref()) {
         unreadable(operation, error)
     } else {
@@ -61,7 +61,7 @@ pub(super) fn of_write(operation: &'static str, error: &rocksdb::Error) -> Error
 }
 
 /// Classifies the error of a read that does not go through RocksDB.
-pub(super) fn of_file(operation: &'static str, error: &io::Error) -> Error {
+pub(crate) fn of_file(operation: &'static str, error: &io::Error) -> Error {
     match Errno::from_io_error(error) {
         Some(errno) if UNRELATED_TO_DATA.contains(&errno) => Error::disk(operation, error),
         Some(_) | None => unreadable(operation, error),

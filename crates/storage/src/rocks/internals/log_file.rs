@@ -10,8 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::Disk;
-use crate::options::KIB;
+use crate::{options::KIB, rocks::Disk};
 
 /// At any offset, these bytes read as a record of an older log, at which recovery stops. It would skip zeros, and continue behind
 /// a page that a power loss has kept from the disk.

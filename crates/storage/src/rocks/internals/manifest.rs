@@ -23,14 +23,14 @@ const DELETED_FILE_TAG: u64 = 6;
 
 /// A table file, as the MANIFEST names it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Table {
-    pub(super) family: u8,
-    pub(super) level: u64,
-    pub(super) number: u64,
+pub(crate) struct Table {
+    pub(crate) family: u8,
+    pub(crate) level: u64,
+    pub(crate) number: u64,
 }
 
 /// Returns the id of a family. The interface tells it only within a batch, behind the head and the type of a record.
-pub(super) fn id_of(family: &ColumnFamily) -> u8 {
+pub(crate) fn id_of(family: &ColumnFamily) -> u8 {
     let mut batch = WriteBatch::default();
     batch.delete_cf(family, []);
     // For the default family, that byte is the length of the key.
@@ -38,7 +38,7 @@ pub(super) fn id_of(family: &ColumnFamily) -> u8 {
 }
 
 /// Appends the removal of these tables to the MANIFEST, which must not have a torn end.
-pub(super) fn remove_tables(folder: &Path, tables: &[Table]) -> io::Result<()> {
+pub(crate) fn remove_tables(folder: &Path, tables: &[Table]) -> io::Result<()> {
     let name = fs::read_to_string(folder.join("CURRENT"))?;
     let mut file = OpenOptions::new().append(true).open(folder.join(name.trim()))?;
     for table in tables {

@@ -19,8 +19,10 @@ use std::{
 
 use rocksdb::LiveFile;
 
-use super::{Disk, examine::name_of};
-use crate::keys;
+use crate::{
+    keys,
+    rocks::{Disk, examine::name_of},
+};
 
 /// The unit in which a disk fails to read. Unit: bytes.
 const SECTOR_BYTES: usize = 4096;
@@ -55,7 +57,7 @@ impl Mismatch {
 }
 
 /// Gives a table in `folder` a file of its own, with zeros for what cannot be read. Returns whether enough could be read.
-pub(super) fn unshare(folder: &Path, table: &LiveFile) -> io::Result<bool> {
+pub(crate) fn unshare(folder: &Path, table: &LiveFile) -> io::Result<bool> {
     let path = folder.join(name_of(table));
     let (shared, mut content, mut failures) = (File::open(&path)?, vec![0; table.size], 0);
     for (sector, offset) in content.chunks_mut(SECTOR_BYTES).zip((0..).step_by(SECTOR_BYTES)) {
@@ -69,7 +71,7 @@ pub(super) fn unshare(folder: &Path, table: &LiveFile) -> io::Result<bool> {
 }
 
 /// Empties the damaged data blocks of a table that was [unshared](unshare). Returns whether all of it can be read then.
-pub(super) fn blank(disk: &Disk, table: &LiveFile) -> io::Result<bool> {
+pub(crate) fn blank(disk: &Disk, table: &LiveFile) -> io::Result<bool> {
     let file = File::options().read(true).write(true).open(disk.db.path().join(name_of(table)))?;
     let (mut from, mut zeroed) = (table.start_key.clone().unwrap_or_default(), None);
     for _ in 0..2 * DAMAGES_MAX {
