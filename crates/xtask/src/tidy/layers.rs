@@ -72,7 +72,8 @@ const LAYERS: [(&str, u8); 58] = [
 const DEVELOPMENT: u8 = 100;
 
 /// Foreign crates that only some crates of the workspace may depend on.
-const USERS: [(&str, &[&str]); 4] = [
+const USERS: [(&str, &[&str]); 5] = [
+    ("librocksdb-sys", &["storage"]),
     ("rocksdb", &["storage"]),
     ("openraft", &["replication-core", "replication"]),
     ("axum", &["management"]),
