@@ -75,16 +75,17 @@ impl Start {
             let what = if harm == Harm::Passed { "IO error: While pread" } else { "Corruption: checksum mismatch" };
             fs::write(data.join("DAMAGED"), format!("{what}: {}\n", file.display()))?;
         }
-        let readable = RocksStore::open_for_salvage(&store, options())?;
+        let scratch = tempfile::tempdir()?;
+        let readable = RocksStore::open_for_salvage(&store, scratch.path(), options())?;
         let destroyed = FLUSHED.filter(|index| readable.read_blob(GROUP, *index).is_err()).collect();
         Ok(Start { harm, destroyed, store: Files::read(&store)? })
     }
 
     /// Starts as a node does. Returns the store with which it serves.
     fn start(&self, data: &Path, outcome: &mut Outcome) -> Result<Arc<RocksStore>> {
-        damage::finish_replacement(data)?;
         // A node tries one rebuild, and examines the store again while the other nodes do not agree to a replacement.
         for may_rebuild in [true, false] {
+            damage::finish_replacement(data)?;
             let Err(known) = damage::refuse_known(data) else { break };
             match damage::reexamine(&known, &options())? {
                 Finding::Sound => break,

@@ -21,6 +21,22 @@ use crate::token;
 
 const OTHERS: u32 = 0o007;
 
+/// Returns whether the data directory has a store.
+///
+/// # Errors
+/// When the disk fails to tell.
+pub(crate) fn has_store(dir: &Path) -> anyhow::Result<bool> {
+    damage::has_store(dir).with_context(|| format!("cannot read the data directory {}", dir.display()))
+}
+
+/// Returns whether a file exists. Unlike [`Path::exists`], it does not take a failing disk for a missing file.
+///
+/// # Errors
+/// When the disk fails to tell.
+pub(crate) fn exists(path: &Path) -> anyhow::Result<bool> {
+    path.try_exists().with_context(|| format!("cannot look for {}", path.display()))
+}
+
 /// Makes private all files and directories that the process creates from now on.
 pub(crate) fn create_files_private() {
     umask(umask(Mode::all()) | Mode::RWXO);

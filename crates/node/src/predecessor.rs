@@ -38,7 +38,7 @@ impl Held {
     /// Whether another process has it. Whatever else may be wrong with it is for those to say who use it.
     fn is_held(&self) -> bool {
         match self {
-            Held::Store(data_dir) => is_locked(&lock_of(data_dir)),
+            Held::Store(data_dir) => is_locked(&damage::lock_file(data_dir)),
             Held::Address { address, .. } => is_taken(*address),
         }
     }
@@ -47,7 +47,7 @@ impl Held {
         match self {
             Held::Store(data_dir) => format!(
                 "stop that process (find it with `fuser {}`), or give this node its own data directory (node.data_dir)",
-                lock_of(data_dir).display()
+                damage::lock_file(data_dir).display()
             ),
             Held::Address { setting, address } => {
                 format!("stop that process (find it with `ss -ltnp 'sport = :{}'`), or set {setting}", address.port())
@@ -93,11 +93,6 @@ fn wait_for(held: &[Held], patience: Duration, tell: impl FnOnce(String)) -> any
         thread::sleep(ROUND);
     }
     Ok(())
-}
-
-/// The database's lock.
-fn lock_of(data_dir: &Path) -> PathBuf {
-    damage::store(data_dir).join("LOCK")
 }
 
 /// Asked of the system and not by opening the database, which would put the log of the process that has it aside.

@@ -43,7 +43,7 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
         );
     }
     let path = damage::store(&config.node.data_dir);
-    if !path.exists() {
+    if !data_dir::has_store(&config.node.data_dir)? {
         bail!("{} contains no store", config.node.data_dir.display());
     }
     data_dir::act_as_owner(&config.node.data_dir)?;

@@ -70,7 +70,7 @@ pub(crate) async fn recover(
     waits_for: &(dyn Fn(String) + Sync),
 ) -> anyhow::Result<Option<&'static str>> {
     let dir = &config.node.data_dir;
-    damage::finish_replacement(dir).with_context(|| format!("cannot replace the store in {}", dir.display()))?;
+    finish_replacement(dir)?;
     let recovery = Recovery { config, cluster: server::replication_config(config, certificates), waits_for };
     if let Err(damage) = damage::refuse_known(dir) {
         let is_new = recovery.repair().await.map_err(|why| {
@@ -105,8 +105,14 @@ pub(crate) async fn recover(
 /// # Errors
 /// When it cannot be examined.
 pub(crate) fn examine(config: &Config) -> anyhow::Result<Finding> {
+    // A rebuild may have failed between two renames.
+    finish_replacement(&config.node.data_dir)?;
     let Err(damage) = damage::refuse_known(&config.node.data_dir) else { return Ok(Finding::Sound) };
     Ok(damage::reexamine(&damage, &store_options(config)?)?)
+}
+
+fn finish_replacement(dir: &Path) -> anyhow::Result<()> {
+    damage::finish_replacement(dir).with_context(|| format!("cannot replace the store in {}", dir.display()))
 }
 
 struct Recovery<'a> {

@@ -13,6 +13,8 @@ use replication::{OwnState, Replication};
 use storage::damage;
 use telemetry::Shutdown;
 
+use crate::data_dir::{exists, has_store};
+
 /// The file that says that the store belongs to no cluster any more.
 const NOTE: &str = "removed";
 /// The file that says that the store is an old copy.
@@ -29,10 +31,10 @@ fn note(data_dir: &Path) -> PathBuf {
 /// When the store cannot be moved.
 pub(crate) fn begin(data_dir: &Path, may_rejoin: bool) -> anyhow::Result<Option<&'static str>> {
     let reason = "this node was removed from its cluster";
-    if !may_rejoin || !note(data_dir).exists() {
+    if !may_rejoin || !exists(&note(data_dir))? {
         return Ok(None);
     }
-    if damage::store(data_dir).exists() {
+    if has_store(data_dir)? {
         let kept = damage::set_aside(data_dir, true)?;
         tracing::warn!(kept = %kept.display(), reason, "the old store was moved aside, this node joins as a new node");
     }
@@ -41,8 +43,11 @@ pub(crate) fn begin(data_dir: &Path, may_rejoin: bool) -> anyhow::Result<Option<
 }
 
 /// Returns whether the store may be replaced at this start.
-pub(crate) fn is_noted(data_dir: &Path) -> bool {
-    note(data_dir).exists() || data_dir.join(REVERTED).exists()
+///
+/// # Errors
+/// When the disk fails.
+pub(crate) fn is_noted(data_dir: &Path) -> anyhow::Result<bool> {
+    Ok(exists(&note(data_dir))? || exists(&data_dir.join(REVERTED))?)
 }
 
 /// Returns whether the store was found to be an old copy. That ends with the store, and with a new `cluster.restored`.
@@ -51,12 +56,12 @@ pub(crate) fn is_noted(data_dir: &Path) -> bool {
 /// When the note cannot be read or removed.
 pub(crate) fn is_old_copy(data_dir: &Path, restored: &str) -> anyhow::Result<bool> {
     let note = data_dir.join(REVERTED);
-    if !note.exists() {
+    if !exists(&note)? {
         return Ok(false);
     }
     let text = fs::read(&note).with_context(|| format!("cannot read {}", note.display()))?;
     let is_restored = !restored.is_empty() && !text.ends_with(label_line(restored).as_bytes());
-    if is_restored || !damage::store(data_dir).exists() {
+    if is_restored || !has_store(data_dir)? {
         return forget_old_copy(data_dir).map(|()| false);
     }
     Ok(true)
@@ -181,6 +186,6 @@ mod tests {
         assert_eq!(["", "monday", "tuesday", ""].map(is_old_with), [true, true, false, false]);
         fs::write(data.join(REVERTED), "").unwrap();
         fs::remove_dir(damage::store(data)).unwrap();
-        assert!(!is_old_with("") && !is_noted(data));
+        assert!(!is_old_with("") && !is_noted(data).unwrap());
     }
 }

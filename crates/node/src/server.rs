@@ -49,7 +49,7 @@ const FLUSH: Duration = Duration::from_secs(10);
 /// Runs a node until it gets a stop signal or fails.
 pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     let mut config = Config::load(flags)?;
-    let has_data = damage::store(&config.node.data_dir).exists();
+    let has_data = crate::data_dir::has_store(&config.node.data_dir)?;
     config.check_first_start(has_data)?;
     config.seal_keys()?;
     backup::refuse_unfinished(&config.node.data_dir)?;
@@ -188,7 +188,7 @@ async fn prepare_store(
     front: &Server,
 ) -> anyhow::Result<Option<&'static str>> {
     let dir = &config.node.data_dir;
-    if rejoin::is_noted(dir) || damage::refuse_known(dir).is_err() {
+    if rejoin::is_noted(dir)? || damage::refuse_known(dir).is_err() {
         // Without its key, the node would replace a sealed store with a plain one.
         damage::check_key(dir, config.seal_keys()?)?;
     }

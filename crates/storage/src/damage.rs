@@ -17,7 +17,13 @@ pub use crate::rocks::rebuild::References;
 use crate::{
     Error, Options,
     error::may_pass,
-    rocks::{Ballast, examine::examine, folder_bytes, rebuild, suspect_blobs},
+    rocks::{
+        Ballast,
+        examine::examine,
+        files, folder_bytes,
+        rebuild::{self, discard},
+        suspect_blobs,
+    },
 };
 
 /// The store, in the data directory.
@@ -83,6 +89,9 @@ pub enum SetAsideError {
         .0.display()
     )]
     Undamaged(PathBuf),
+    /// It is not known whether the store is damaged.
+    #[error("cannot examine the store; use --anyway to move it aside regardless")]
+    Unexamined(#[source] Error),
     /// The folder of the store could not be renamed.
     #[error("cannot move {}", .0.display())]
     Move(PathBuf, #[source] io::Error),
@@ -96,6 +105,27 @@ pub fn store(data_dir: &Path) -> PathBuf {
     data_dir.join(STORE)
 }
 
+/// Returns whether a data directory has a store, counting a rebuilt one that [`finish_replacement`] will put in its place.
+///
+/// # Errors
+/// When the disk fails to tell. Taking that for "no" would start an empty store beside the real one.
+pub fn has_store(data_dir: &Path) -> io::Result<bool> {
+    Ok(store(data_dir).try_exists()? || data_dir.join(REBUILT).try_exists()?)
+}
+
+/// Returns whether a folder is that of a store, in use or set aside.
+///
+/// # Errors
+/// When the disk fails to tell.
+pub fn is_store(folder: &Path) -> io::Result<bool> {
+    folder.join(files::CURRENT).try_exists()
+}
+
+/// Returns the file that a process locks with `fcntl` while it runs with the store in a data directory.
+pub fn lock_file(data_dir: &Path) -> PathBuf {
+    store(data_dir).join(files::LOCK)
+}
+
 /// Checks whether the store in a data directory was found damaged before.
 ///
 /// # Errors
@@ -103,8 +133,8 @@ pub fn store(data_dir: &Path) -> PathBuf {
 pub fn refuse_known(data_dir: &Path) -> Result<(), KnownDamage> {
     let note = match fs::read_to_string(data_dir.join(NOTE)) {
         Ok(note) => note,
-        Err(error) if data_dir.join(NOTE).exists() => format!("the file {NOTE} cannot be read: {error}"),
-        Err(_) => return Ok(()),
+        Err(_) if matches!(data_dir.join(NOTE).try_exists(), Ok(false)) => return Ok(()),
+        Err(error) => format!("the file {NOTE} cannot be read: {error}"),
     };
     let may_be_rebuilt = note.ends_with(MAY_BE_REBUILT);
     let what = note.strip_suffix(MAY_BE_REBUILT).unwrap_or(&note).trim_end();
@@ -169,7 +199,7 @@ pub fn reexamine(known: &KnownDamage, options: &Options) -> Result<Finding, Erro
     let failed = |error: io::Error| Error::disk("removing the file DAMAGED", error);
     // The note may be written, and the store opened, only with this space.
     Ballast::remove(&store).map_err(failed)?;
-    if what.to_lowercase().contains("blob") {
+    if files::names_blob(what) {
         suspect_blobs(&store).map_err(failed)?;
     } else if !may_pass(what) {
         // Records may be readable and yet contradict each other, which only their use shows.
@@ -209,11 +239,12 @@ pub(crate) fn set_aside_paths(data_dir: &Path) -> Vec<PathBuf> {
 /// aside. Returns the number of log entries whose bodies are left out. Reading one of those gives [`Error::Body`].
 ///
 /// # Errors
-/// When anything else is damaged, or the new store cannot be written. The store is unchanged then.
+/// When anything else is damaged, or the new store cannot be written or lacks a write of the old one. The store is unchanged then,
+/// unless only the exchange of the two has failed. So [`finish_replacement`] must succeed before the store is used again.
 pub fn rebuild(data_dir: &Path, options: &Options, references: References<'_>) -> Result<u64, Error> {
     let failed = |error: io::Error| Error::disk("replacing the store with its copy", error);
     let (store, new) = (store(data_dir), data_dir.join(REBUILDING));
-    let known = refuse_known(data_dir).err().filter(|known| known.what.contains(".sst"));
+    let known = refuse_known(data_dir).err().filter(|known| files::names_table(&known.what));
     let old = examine(&store, options, known.as_ref().map(KnownDamage::what))?;
     Ballast::remove(&store).map_err(failed)?;
     let rebuilt = rebuild::rebuild(old, &new, options, references);
@@ -228,10 +259,6 @@ pub fn rebuild(data_dir: &Path, options: &Options, references: References<'_>) -
     Ok(left_out.entries)
 }
 
-fn discard(folder: &Path) -> io::Result<()> {
-    if folder.exists() { fs::remove_dir_all(folder) } else { Ok(()) }
-}
-
 /// Removes the files from an old store that it shares with the new one. It would keep their space from being freed.
 fn prune(old: &Path) -> io::Result<()> {
     for entry in fs::read_dir(old)? {
@@ -243,27 +270,31 @@ fn prune(old: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Completes a [`rebuild()`] or [`set_aside`] that a crash has interrupted. Changes nothing otherwise.
+/// Completes a [`rebuild()`] or [`set_aside`] that a crash or an error has interrupted. Changes nothing otherwise.
 ///
 /// # Errors
-/// When a folder cannot be renamed, or the note cannot be removed.
+/// When a folder cannot be found or renamed, or the note cannot be removed.
 pub fn finish_replacement(data_dir: &Path) -> io::Result<()> {
-    let (store, rebuilt, note) = (store(data_dir), data_dir.join(REBUILT), data_dir.join(NOTE));
     discard(&data_dir.join(REBUILDING))?;
-    if rebuilt.exists() && store.exists() {
-        if rebuilt.join(PRUNE).exists() {
+    adopt_rebuilt(data_dir)?;
+    if store(data_dir).try_exists()? { Ok(()) } else { remove_note(&data_dir.join(NOTE)) }
+}
+
+/// Puts a complete copy in the place of the store, if there is one. Left there, it would later replace a store with newer writes.
+fn adopt_rebuilt(data_dir: &Path) -> io::Result<()> {
+    let (store, rebuilt) = (store(data_dir), data_dir.join(REBUILT));
+    if !rebuilt.try_exists()? {
+        return Ok(());
+    }
+    if store.try_exists()? {
+        if rebuilt.join(PRUNE).try_exists()? {
             prune(&store)?;
         }
         rename(&store, &free_name(data_dir, &store)?)?;
     }
-    if !store.exists() {
-        remove_note(&note)?;
-    }
-    if rebuilt.exists() {
-        remove_note(&rebuilt.join(PRUNE))?;
-        rename(&rebuilt, &store)?;
-    }
-    Ok(())
+    remove_note(&data_dir.join(NOTE))?;
+    remove_note(&rebuilt.join(PRUNE))?;
+    rename(&rebuilt, &store)
 }
 
 /// What an operator does about it.
@@ -296,18 +327,21 @@ pub fn check_key(data_dir: &Path, keys: crate::SealKeys) -> Result<(), Error> {
 /// When there is no store, it is in use or shows no damage, or it cannot be moved.
 pub fn set_aside(data_dir: &Path, anyway: bool) -> Result<PathBuf, SetAsideError> {
     let (from, note) = (store(data_dir), data_dir.join(NOTE));
-    if !from.exists() {
+    let is_there = adopt_rebuilt(data_dir).and_then(|()| from.try_exists());
+    if !is_there.map_err(|error| SetAsideError::Move(from.clone(), error))? {
         return Err(SetAsideError::NoStore(data_dir.to_owned()));
     }
     let mut options = Options::new(Arc::new(|_| {}));
     options.memory_bytes = Options::MEMORY_BYTES_MIN;
     let known = refuse_known(data_dir).err();
     let what = known.as_ref().map_or("", KnownDamage::what);
+    let needs_damage = !anyway && (known.is_none() || may_pass(what));
     match examine(&from, &options, Some(what)).map(|examined| examined.error) {
         Err(error @ Error::Locked { .. }) => return Err(SetAsideError::InUse(error)),
-        Ok(None) | Err(Error::KeyMissing | Error::Format { .. }) if !anyway && (known.is_none() || may_pass(what)) => {
+        Ok(None) | Err(Error::KeyMissing | Error::Format { .. }) if needs_damage => {
             return Err(SetAsideError::Undamaged(data_dir.to_owned()));
         }
+        Err(error) if needs_damage && !error.is_damage() => return Err(SetAsideError::Unexamined(error)),
         Err(_) | Ok(_) => {}
     }
     let to = Ballast::remove(&from).and_then(|()| free_name(data_dir, &from));
@@ -324,7 +358,7 @@ fn free_name(data_dir: &Path, store: &Path) -> io::Result<PathBuf> {
     let mut number = modified.as_secs();
     loop {
         let name = data_dir.join(format!("{SET_ASIDE}{number}"));
-        if !name.exists() {
+        if !name.try_exists()? {
             return Ok(name);
         }
         number += 1;

@@ -16,6 +16,7 @@ mod read_only;
 mod reads;
 pub(crate) mod rebuild;
 mod seal;
+mod sectors;
 mod space;
 mod statistics;
 mod store;
@@ -41,13 +42,13 @@ pub(crate) use self::{
     compactor::folder_bytes,
     disk::{Disk, Families},
     flush_size::FlushSize,
-    internals::log_file::LogFile,
+    internals::{files, log_file::LogFile},
     open::check_key,
     suspicion::suspect_blobs,
 };
 use self::{
     compactor::Compactor,
-    internals::{blank, classify, manifest},
+    internals::{blank, classify, manifest, records},
     seal::Seal,
     space::Pace,
 };
@@ -69,6 +70,8 @@ pub struct RocksStore {
     pace: Pace,
     keeping: space::Keeping,
     seal: Option<Seal>,
+    /// Why a store for salvage lacks a part of its write-ahead log.
+    unread_log: Option<Error>,
     /// The folder's format, which never falls.
     format: Mutex<DataFormat>,
     /// Blocks of table files.
@@ -121,6 +124,7 @@ impl RocksStore {
             pace: Pace::new(),
             keeping: space::Keeping::new(),
             seal,
+            unread_log: None,
             format: Mutex::default(),
             cache,
             cache_bytes_max: options.cache_bytes,

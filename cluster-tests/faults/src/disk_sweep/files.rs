@@ -4,6 +4,8 @@ use std::{collections::BTreeMap, fmt, fs, io::ErrorKind, path::Path};
 
 use anyhow::{Context, Result, ensure};
 
+use super::Harm;
+
 /// The folder of RocksDB in a data directory.
 const STORE: &str = "store";
 /// The start of the property with a table's column family. Its key `rocksdb.column.family.name` is stored as 22 bytes
@@ -69,9 +71,11 @@ impl Kind {
         Kind::Token,
     ];
 
-    /// Returns whether a node must go on with its store whatever happens to such a file.
-    pub(super) fn is_harmless(self) -> bool {
-        matches!(self, Kind::Options | Kind::Lock | Kind::Log | Kind::Synced | Kind::Token)
+    /// Returns whether a node must go on with its store when this happens to such a file. A failed read may pass, so it must not
+    /// cost the proof that writes are lost.
+    pub(super) fn is_harmless(self, harm: Harm) -> bool {
+        matches!(self, Kind::Options | Kind::Lock | Kind::Log | Kind::Token)
+            || (self == Kind::Synced && harm != Harm::Eio)
     }
 
     /// Returns whether a scrub must read such a file. The live votes and identity may be in memory instead.

@@ -43,7 +43,10 @@ pub(super) fn run(rig: &mut Rig, Damage { kind, harm, state }: Damage, role: Rol
     if harm == Harm::Eio && kind.is_data() {
         rig.check_failed_reads(victim, "start")?;
     }
-    ensure!(!kind.is_harmless() || !rig.world.has_found_damage(victim), "the store is set aside for a harmless file");
+    ensure!(
+        !kind.is_harmless(harm) || !rig.world.has_found_damage(victim),
+        "the store is set aside for a harmless file"
+    );
     Ok(())
 }
 

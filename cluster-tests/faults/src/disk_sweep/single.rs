@@ -40,7 +40,7 @@ pub(super) fn run(rig: &mut Rig, Damage { kind, harm, state }: Damage, rng: &mut
             rig.check_failed_reads(NODE, "scrub")?;
         }
         if let Verdict::Ended = verdict {
-            ensure!(!kind.is_harmless() && kind != Kind::Blob, "the node ends though its store can go on");
+            ensure!(!kind.is_harmless(harm) && kind != Kind::Blob, "the node ends though its store can go on");
             return check_kept(rig, &before, &must_stay);
         }
         rig.world.kill_running()?;
@@ -51,12 +51,12 @@ pub(super) fn run(rig: &mut Rig, Damage { kind, harm, state }: Damage, rng: &mut
     if harm == Harm::Eio && kind.is_data() {
         rig.check_failed_reads(NODE, "start")?;
     }
-    ensure!(!kind.is_harmless() || !rig.world.has_found_damage(NODE), "a harmless file counts as damage");
+    ensure!(!kind.is_harmless(harm) || !rig.world.has_found_damage(NODE), "a harmless file counts as damage");
     match verdict {
         Verdict::Ended if is_immutable => check_kept(rig, &before, &must_stay),
         // Opening the store would replace these files, and with them the part that can still be read.
         Verdict::Ended => check_kept(rig, &before, &|file| file.is_data()),
-        Verdict::Delivers(delivered) => drop_lost(rig, kind, &delivered),
+        Verdict::Delivers(delivered) => drop_lost(rig, kind.is_harmless(harm), &delivered),
     }
 }
 
@@ -104,7 +104,7 @@ fn check_kept(rig: &mut Rig, before: &Files, must_stay: &dyn Fn(File<'_>) -> boo
 }
 
 /// Drops the lost messages. That must clear the alarm, and leave all other messages.
-fn drop_lost(rig: &mut Rig, kind: Kind, delivered: &[Vec<usize>]) -> Result<()> {
+fn drop_lost(rig: &mut Rig, is_harmless: bool, delivered: &[Vec<usize>]) -> Result<()> {
     let api = rig.world.api(NODE);
     let mut total = 0;
     for (queue, numbers) in Queue::ALL.into_iter().zip(delivered) {
@@ -118,7 +118,7 @@ fn drop_lost(rig: &mut Rig, kind: Kind, delivered: &[Vec<usize>]) -> Result<()> 
         total += lost;
     }
     rig.notes.push(format!("it reports {total} lost and sets aside {}", rig.world.stores_set_aside(NODE).len()));
-    ensure!(total == 0 || !kind.is_harmless(), "a harmless file costs messages");
+    ensure!(total == 0 || !is_harmless, "a harmless file costs messages");
     eventually(|| {
         let lost = rig::scrub(&rig.world, NODE)?.lost;
         ensure!(lost.is_empty() && !api.has_alarm()?, "the alarm stays after the drop, with the losses {lost:?}");

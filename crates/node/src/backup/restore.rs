@@ -16,7 +16,7 @@ use super::{
     promotion,
     source::{self, Keys},
 };
-use crate::{certificates::Certificates, config::Config, keys::Flags, server};
+use crate::{certificates::Certificates, config::Config, data_dir, keys::Flags, server};
 
 const PARTIAL: &str = "restore.partial";
 
@@ -54,7 +54,7 @@ impl Restore {
         Ok(match &self.only_on {
             Some(name) if *name != config.node.name => Some(format!("this node joins {name}")),
             Some(_) if !config.cluster.id.is_empty() => Some("cluster.id says that the cluster exists".to_owned()),
-            _ if damage::store(&config.node.data_dir).exists() => {
+            _ if data_dir::has_store(&config.node.data_dir)? => {
                 Some(format!("{} has data already", config.node.data_dir.display()))
             }
             _ => {
@@ -71,13 +71,13 @@ impl Restore {
         let links = links::store::stop_all(&mut contents.metadata);
         management::forget_follower(&mut contents.metadata);
         promotion::record(&mut contents.metadata, round.as_ref());
-        crate::data_dir::act_as_owner(dir)?;
+        data_dir::act_as_owner(dir)?;
         let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));
         let folder = folder.with_context(|| format!("cannot create the data directory {}", dir.display()))?;
         let _lock = archive::Lock::take(&dir.join("restore.lock"))?
             .with_context(|| format!("another restore into {} is running", dir.display()))?;
         let partial = dir.join(PARTIAL);
-        if partial.exists() {
+        if data_dir::exists(&partial)? {
             fs::remove_dir_all(&partial).with_context(|| format!("cannot remove {}", partial.display()))?;
         }
         let totals =
@@ -99,10 +99,10 @@ impl Restore {
 }
 
 /// Keeps a node from founding an empty cluster in place of the one that was to be restored.
-pub(crate) fn refuse_unfinished(data_dir: &Path) -> Result<()> {
-    let partial = data_dir.join(PARTIAL);
+pub(crate) fn refuse_unfinished(dir: &Path) -> Result<()> {
+    let partial = dir.join(PARTIAL);
     ensure!(
-        !partial.exists(),
+        !data_dir::exists(&partial)?,
         "a restore is running or was interrupted: complete `quorate restore`, or delete {}",
         partial.display()
     );

@@ -1,14 +1,15 @@
 //! `quorate backup salvage`: writes what can be read of a store into a backup, and says what is missing.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, OpenOptions},
     io::{BufWriter, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail};
 use replication::{
     clock,
     salvage::{self, Report, Source},
@@ -31,14 +32,11 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(&self) -> Result<()> {
-        let store = self.open()?;
+        let store = self.find_store()?;
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&self.file);
         let file = file.with_context(|| format!("cannot create {}", self.file.display()))?;
-        let report = self.write(&store, file).inspect_err(|_| drop(fs::remove_file(&self.file)))?;
-        let mut missing = missing(&report);
-        if let Err(error) = store.check_whole() {
-            missing.insert(0, format!("Some writes or files, possibly the last messages: {}", error.with_cause()));
-        }
+        let (report, mut missing) = self.write(&store, file).inspect_err(|_| drop(fs::remove_file(&self.file)))?;
+        missing.extend(self::missing(&report));
         println!("Wrote {} with {} messages.", self.file.display(), report.messages);
         if missing.is_empty() {
             println!("Nothing is missing of what this store had.");
@@ -54,11 +52,13 @@ impl Args {
         Ok(())
     }
 
-    fn open(&self) -> Result<Arc<RocksStore>> {
-        let path = Some(damage::store(&self.store)).filter(|path| path.is_dir()).unwrap_or_else(|| self.store.clone());
-        ensure!(path.join("CURRENT").exists(), "{} is neither a data directory nor a store", self.store.display());
-        RocksStore::open_for_salvage(&path, self.options()?)
-            .with_context(|| format!("cannot read the store in {}", path.display()))
+    fn find_store(&self) -> Result<PathBuf> {
+        for path in [damage::store(&self.store), self.store.clone()] {
+            if path.is_dir() && damage::is_store(&path).with_context(|| format!("cannot read {}", path.display()))? {
+                return Ok(path);
+            }
+        }
+        bail!("{} is neither a data directory nor a store", self.store.display())
     }
 
     fn options(&self) -> Result<storage::Options> {
@@ -68,17 +68,25 @@ impl Args {
         Ok(options)
     }
 
-    fn write(&self, store: &RocksStore, file: fs::File) -> Result<Report> {
+    /// Also returns a line if the store itself is not whole.
+    fn write(&self, store: &Path, file: fs::File) -> Result<(Report, Vec<String>)> {
         let mut scratch = self.file.clone().into_os_string();
         scratch.push(".tables");
         let created = fs::DirBuilder::new().mode(0o700).create(&scratch);
         created.with_context(|| format!("cannot create {}", scratch.display()))?;
-        let written = self.options().and_then(|options| {
-            let blanked = store.with_blanked_logs(scratch.as_ref(), options)?;
-            write(store, blanked.as_deref(), file)
-        });
+        let written = self.write_with(store, scratch.as_ref(), file);
         fs::remove_dir_all(&scratch).with_context(|| format!("cannot remove {}", scratch.display()))?;
         written
+    }
+
+    fn write_with(&self, path: &Path, scratch: &Path, file: fs::File) -> Result<(Report, Vec<String>)> {
+        let store = RocksStore::open_for_salvage(path, scratch, self.options()?);
+        let store = store.with_context(|| format!("cannot read the store in {}", path.display()))?;
+        let report = write(&store, store.with_blanked_logs(scratch, self.options()?)?.as_deref(), file)?;
+        let lacking = store.check_whole().err();
+        let line =
+            lacking.map(|error| format!("Some writes or files, possibly the last messages: {}", error.with_cause()));
+        Ok((report, Vec::from_iter(line)))
     }
 }
 
@@ -88,7 +96,9 @@ fn write(store: &RocksStore, blanked: Option<&RocksStore>, file: fs::File) -> Re
     let heads = |group, from| {
         let mut heads = store.readable_heads(group, from);
         if let Some(blanked) = blanked {
-            heads.records = blanked.readable_heads(group, from).records;
+            // A read that has failed only once has blanked entries which the store still has.
+            let both = blanked.readable_heads(group, from).records.into_iter().chain(heads.records);
+            heads.records = BTreeMap::from_iter(both.map(|record| (record.index, record))).into_values().collect();
         }
         heads
     };

@@ -6,6 +6,7 @@ use rocksdb::{LiveFile, ReadOptions};
 
 use super::{
     Disk, classify,
+    files::{name_of, named_in},
     open::{self, Tolerance},
 };
 use crate::{Error, Options, keys, options::MIB};
@@ -15,6 +16,8 @@ const EXAMINE: &str = "reading a table";
 /// A store in which everything but message bodies can be read.
 pub(crate) struct Examined {
     pub(super) disk: Disk,
+    /// The number of its last batch.
+    pub(super) last_batch: u64,
     /// The names of the tables that no compaction would pass.
     pub(super) damaged: BTreeSet<String>,
     /// The error of reading one of them.
@@ -27,7 +30,7 @@ pub(crate) struct Examined {
 /// When anything is unreadable that a [rebuild](super::rebuild) cannot do without.
 pub(crate) fn examine(path: &Path, options: &Options, earlier: Option<&str>) -> Result<Examined, Error> {
     let disk = open::open_damaged(path, options, Tolerance::Tables)?;
-    open::check_whole(&disk)?;
+    let last_batch = open::check_whole(&disk)?;
     super::Seal::of(&disk, &options.keys)?;
     disk.verify(&[], usize::MAX)?;
     let tables = disk.live_tables()?;
@@ -43,17 +46,7 @@ pub(crate) fn examine(path: &Path, options: &Options, earlier: Option<&str>) -> 
         damaged.insert(named_in(&error, &tables).unwrap_or_else(|| name_of(table).to_owned()));
         first_error.get_or_insert(error);
     }
-    Ok(Examined { disk, damaged, error: first_error })
-}
-
-pub(super) fn name_of(table: &LiveFile) -> &str {
-    table.name.trim_start_matches('/')
-}
-
-/// Returns the name of the table that an error is about.
-pub(super) fn named_in(error: &Error, tables: &[LiveFile]) -> Option<String> {
-    let text = error.with_cause();
-    tables.iter().map(name_of).find(|name| text.contains(name)).map(str::to_owned)
+    Ok(Examined { disk, last_batch, damaged, error: first_error })
 }
 
 impl Disk {

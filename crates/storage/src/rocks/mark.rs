@@ -5,21 +5,24 @@
 //! a node would come back with less than it had acknowledged. The note tells them apart.
 //!
 //! It is written after each sync and never synced itself. A note that is too old proves less; one that is too new cannot be.
+//!
+//! It also has the size of the MANIFEST after the last open. That open has moved the write-ahead log to tables, with an edit for each
+//! column family. RocksDB takes the loss of the later edits for a torn end, and the chain of batches is whole with the first alone.
 
 use std::{
-    fs::{File, OpenOptions},
+    fs::{self, File, OpenOptions},
     io,
     os::unix::fs::FileExt,
     path::Path,
 };
 
+use super::classify;
+use crate::Error;
+
 /// Name of the file. It lies in the folder of the database, which ignores names that it does not know.
 const NAME: &str = "SYNCED";
 /// Goes into the second half of the note, so that a note that was only partly written is recognised.
 const CHECK: u64 = 0x5175_6f72_6174_6501;
-
-/// The size of one number with its check. Unit: bytes.
-const RECORD_BYTES: usize = 16;
 
 /// The last write that was synced. A number is `None` when it was not noted, or cannot be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -28,6 +31,8 @@ pub(super) struct Synced {
     pub(super) sequence: Option<u64>,
     /// The number in the [chain](super::chain) of batches. It comes second, where older versions leave it alone.
     pub(super) batch: Option<u64>,
+    /// The number of a MANIFEST, and how much of it was synced. Unit: bytes.
+    pub(super) manifest: Option<(u64, u64)>,
 }
 
 /// The file that says up to which write the store was synced.
@@ -41,28 +46,36 @@ impl SyncMark {
         Ok(SyncMark(file))
     }
 
-    /// Reads the note in a folder. One that cannot be read proves nothing, and the next sync replaces it.
-    pub(super) fn read(folder: &Path) -> Synced {
-        let record = |offset| Self::record(folder, offset);
-        Synced { sequence: record(0), batch: record(16) }
-    }
-
-    fn record(folder: &Path, offset: u64) -> Option<u64> {
-        let mut record = [0; RECORD_BYTES];
-        if let Err(error) = File::open(folder.join(NAME)).and_then(|file| file.read_exact_at(&mut record, offset)) {
-            if !matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::NotFound) {
-                tracing::warn!(%error, "cannot read the file SYNCED, lost writes may pass for a torn end of the log");
-            }
-            return None;
-        }
-        let number = |at: usize| u64::from_le_bytes(record[at..at + 8].try_into().expect("it has eight bytes"));
-        (number(0) ^ CHECK == number(8)).then(|| number(0))
+    /// Reads the note in a folder. One that is missing or garbled proves nothing, and the next sync replaces it.
+    ///
+    /// # Errors
+    /// When the disk fails to read it. It may be the only proof of lost writes, and be readable again a moment later.
+    pub(super) fn read(folder: &Path) -> Result<Synced, Error> {
+        let path = folder.join(NAME);
+        let note = match fs::read(&path) {
+            Ok(note) => note,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            Err(error) => return Err(classify::of_file("reading how far the store was synced", &path, &error)),
+        };
+        let (words, _) = note.as_chunks();
+        let word = |at: usize| words.get(at).copied().map(u64::from_le_bytes);
+        let number = |at| word(at).filter(|number| word(at + 1) == Some(number ^ CHECK));
+        Ok(Synced { sequence: number(0), batch: number(2), manifest: number(4).zip(number(6)) })
     }
 
     /// Notes that everything up to this write, and this batch, is synced.
     pub(super) fn note(&self, sequence: u64, batch: u64) -> io::Result<()> {
-        let note = [sequence, sequence ^ CHECK, batch, batch ^ CHECK].map(u64::to_le_bytes);
-        self.0.write_all_at(note.as_flattened(), 0)
+        self.write(0, sequence, batch)
+    }
+
+    /// Notes that this much of the MANIFEST with this number is synced.
+    pub(super) fn note_manifest(&self, number: u64, bytes: u64) -> io::Result<()> {
+        self.write(32, number, bytes)
+    }
+
+    fn write(&self, offset: u64, first: u64, second: u64) -> io::Result<()> {
+        let note = [first, first ^ CHECK, second, second ^ CHECK].map(u64::to_le_bytes);
+        self.0.write_all_at(note.as_flattened(), offset)
     }
 }
 
@@ -74,12 +87,28 @@ mod tests {
     fn a_note_is_read_back_and_half_a_note_says_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let mark = SyncMark::open(folder.path()).unwrap();
-        assert_eq!(SyncMark::read(folder.path()), Synced::default());
+        assert_eq!(SyncMark::read(folder.path()).unwrap(), Synced::default());
         mark.note(77, 5).unwrap();
         let golden = b"M\0\0\0\0\0\0\0LetarouQ\x05\0\0\0\0\0\0\0\x04etarouQ";
-        assert_eq!(std::fs::read(folder.path().join(NAME)).unwrap(), golden);
-        assert_eq!(SyncMark::read(folder.path()), Synced { sequence: Some(77), batch: Some(5) });
+        assert_eq!(fs::read(folder.path().join(NAME)).unwrap(), golden);
+        assert_eq!(
+            SyncMark::read(folder.path()).unwrap(),
+            Synced { sequence: Some(77), batch: Some(5), manifest: None }
+        );
+        mark.note_manifest(8, 900).unwrap();
         mark.0.write_all_at(&[9], 3).unwrap();
-        assert_eq!(SyncMark::read(folder.path()), Synced { sequence: None, batch: Some(5) });
+        assert_eq!(
+            SyncMark::read(folder.path()).unwrap(),
+            Synced { sequence: None, batch: Some(5), manifest: Some((8, 900)) }
+        );
+    }
+
+    #[test]
+    fn a_note_that_the_disk_cannot_read_is_an_error_that_may_pass() {
+        let folder = tempfile::tempdir().unwrap();
+        assert_eq!(SyncMark::read(folder.path()).unwrap(), Synced::default());
+        fs::create_dir(folder.path().join(NAME)).unwrap();
+        let error = SyncMark::read(folder.path()).unwrap_err();
+        assert!(error.is_damage() && error.may_pass() && error.with_cause().contains(NAME), "{error:?}");
     }
 }

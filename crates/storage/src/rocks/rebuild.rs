@@ -4,16 +4,21 @@
 //! [emptied](blank), or else the table is removed and what can be read of it is written again.
 //! Votes, logs and checkpoints stay the same, so the node stays the voter that it
 //! was, and the bodies that are left out come from other replicas.
+//!
+//! The new store is of use only if it has every write of the old one. So its [mark](super::mark) names the old store's last write
+//! from the beginning, which each open of it checks, and at the end it is [compared](check_copy) with the old one.
 
 use std::{collections::BTreeMap, fs, io, path::Path};
 
-use rocksdb::{Cache, ColumnFamily, LiveFile, WriteBatch};
+use rocksdb::{Cache, ColumnFamily, IteratorMode, LiveFile, WriteBatch};
 use types::GroupId;
 
 use super::{
     Disk, blank, classify,
-    examine::{Examined, name_of, named_in},
+    examine::Examined,
+    files::{self, Kind, name_of, named_in},
     folder_bytes, manifest,
+    mark::SyncMark,
     open::{self, Tolerance},
 };
 use crate::{Checkpoint, Error, Options, keys, options::MIB, packed};
@@ -48,18 +53,20 @@ struct Refill<'a> {
 /// Makes the new store in the folder `to`, whose contents are deleted.
 ///
 /// # Errors
-/// When a checkpoint cannot be decoded, or the new store cannot be written or would not fit.
+/// When a checkpoint cannot be decoded, or the new store cannot be written, would not fit, or lacks something.
 pub(crate) fn rebuild(
     old: Examined,
     to: &Path,
     options: &Options,
     references: References<'_>,
 ) -> Result<LeftOut, Error> {
-    let Examined { disk: from, mut damaged, .. } = old;
+    let Examined { disk: from, last_batch, mut damaged, .. } = old;
     let (needed, tables) = (needed_bodies(&from, references)?, from.live_tables()?);
     loop {
         let chosen: Vec<&LiveFile> = tables.iter().filter(|table| damaged.contains(name_of(table))).collect();
         share_files(from.db.path(), to).map_err(|e| Error::disk(REBUILD, e))?;
+        let noted = SyncMark::open(to).and_then(|mark| mark.note(from.db.latest_sequence_number(), last_batch));
+        noted.map_err(|e| Error::disk(REBUILD, e))?;
         let mut removed = Vec::new();
         for table in &chosen {
             if !is_blanked(to, options, table)? {
@@ -81,9 +88,35 @@ pub(crate) fn rebuild(
         damaged.extend(refill.errors.iter().filter_map(|error| named_in(error, &tables)));
         if damaged.len() == chosen.len() {
             refill.check_room_for_repair(needed.len(), options)?;
-            return Ok(refill.left_out);
+            let left_out = refill.left_out;
+            drop(new);
+            return check_copy(&from, &open::open_damaged(to, options, Tolerance::Tables)?).map(|()| left_out);
         }
     }
+}
+
+/// Checks that the new store, as its files give it, has all writes, and the same records as the old one apart from the bodies.
+fn check_copy(old: &Disk, new: &Disk) -> Result<(), Error> {
+    open::check_whole(new)?;
+    for name in [keys::CF_DEFAULT, keys::CF_LOG, keys::CF_META, keys::CF_CHECKPOINT] {
+        let mut both = [old, new].map(|disk| {
+            let family = disk.db.cf_handle(name).expect("every family was opened");
+            // The new store has more batches.
+            let is_link = move |key: &[u8]| name == keys::CF_DEFAULT && keys::batch_number(key).is_some();
+            let records = disk.db.iterator_cf(family, IteratorMode::Start);
+            records.filter(move |record| !record.as_ref().is_ok_and(|(key, _)| is_link(key)))
+        });
+        loop {
+            let [old, new] = both.each_mut().map(|records| records.next().transpose());
+            let [old, new] = [old, new].map(|record| record.map_err(|e| classify::of_read(REBUILD, &e)));
+            match (old?, new?) {
+                (None, None) => break,
+                (old, new) if old == new => {}
+                _ => return Err(Error::disk(REBUILD, format!("the new store differs from the old one in '{name}'"))),
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns the entries that are in a log or a checkpoint, in the order of their keys.
@@ -127,7 +160,8 @@ fn without_tables(to: &Path, options: &Options, tables: &[&LiveFile]) -> Result<
     let mut removed = Vec::new();
     for table in disk.live_tables()?.iter().filter(|table| tables.iter().any(|chosen| chosen.name == table.name)) {
         let family = disk.db.cf_handle(&table.column_family_name).expect("every family was opened");
-        let number = name_of(table).trim_end_matches(".sst").parse().map_err(|e| Error::disk(REBUILD, e))?;
+        let number = Kind::Table.number_in(name_of(table));
+        let number = number.ok_or_else(|| Error::disk(REBUILD, format!("the table {} has no number", table.name)))?;
         removed.push(manifest::Table {
             family: manifest::id_of(family),
             level: table.level.unsigned_abs().into(),
@@ -141,22 +175,28 @@ fn without_tables(to: &Path, options: &Options, tables: &[&LiveFile]) -> Result<
 
 /// Links the files that RocksDB will only read or delete, and copies the few that it changes.
 fn share_files(from: &Path, to: &Path) -> io::Result<()> {
-    if to.exists() {
-        fs::remove_dir_all(to)?;
-    }
+    discard(to)?;
     fs::create_dir(to)?;
-    for entry in fs::read_dir(from)? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
-        let (source, target) = (from.join(&name), to.join(&name));
-        let is_shared = [".sst", ".blob", ".log"].iter().any(|ending| name.ends_with(ending));
-        let is_copied = name.starts_with("MANIFEST") || name == "CURRENT";
+    let target = |source: &Path| to.join(source.file_name().unwrap_or_default());
+    let mut copied = vec![files::current_manifest(from)?, from.join(files::CURRENT)];
+    for source in files::list(from, &[Kind::Table, Kind::Blob, Kind::Log])? {
         // Some file systems have no hard links.
-        if is_copied || (is_shared && fs::hard_link(&source, &target).is_err()) {
-            fs::copy(source, &target)?;
-            fs::File::open(target)?.sync_all()?;
+        if fs::hard_link(&source, target(&source)).is_err() {
+            copied.push(source);
         }
     }
+    for source in copied {
+        // A link may exist although its call has failed, and a copy onto it would empty the old store's file.
+        let mut copy = fs::File::create_new(target(&source))?;
+        io::copy(&mut fs::File::open(source)?, &mut copy)?;
+        copy.sync_all()?;
+    }
     Ok(())
+}
+
+/// Deletes a new store that is not complete, if there is one.
+pub(crate) fn discard(folder: &Path) -> io::Result<()> {
+    if folder.try_exists()? { fs::remove_dir_all(folder) } else { Ok(()) }
 }
 
 fn for_each(
@@ -286,5 +326,48 @@ impl Refill<'_> {
             return Err(Error::disk(REBUILD, why));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::{
+        LogStore,
+        rocks::{
+            examine::examine,
+            tests::{append, open},
+        },
+    };
+
+    fn options() -> Options {
+        Options { memory_bytes: Options::MEMORY_BYTES_MIN, ..Options::new(Arc::new(|_| {})) }
+    }
+
+    #[test]
+    fn a_copy_without_the_last_writes_of_the_old_store_is_refused() {
+        let [old, new] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        drop(open(old.path()).unwrap());
+        append(&open(old.path()).unwrap(), 1..5, 10);
+        let examined = examine(old.path(), &options(), None).unwrap();
+        fs::remove_file(files::list(old.path(), &[Kind::Log]).unwrap().pop().unwrap()).unwrap();
+        let error = rebuild(examined, new.path(), &options(), &|_, _| None).unwrap_err();
+        assert!(error.to_string().contains("was synced, but its log ends"), "{error}");
+    }
+
+    #[test]
+    fn a_copy_must_have_the_same_records_but_may_have_more_batches() {
+        let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [old, new] = folders.each_ref().map(|folder| open(folder.path()).unwrap());
+        append(&old, 1..3, 10);
+        append(&new, 1..2, 10);
+        assert!(check_copy(&old.disk, &new.disk).unwrap_err().with_cause().contains(keys::CF_LOG));
+        append(&new, 2..3, 0);
+        check_copy(&old.disk, &new.disk).unwrap();
+        old.write_node_value("uuid", "1".into()).unwrap();
+        new.write_node_value("uuid", "2".into()).unwrap();
+        assert!(check_copy(&old.disk, &new.disk).unwrap_err().with_cause().contains(keys::CF_DEFAULT));
     }
 }

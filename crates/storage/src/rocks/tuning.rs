@@ -50,6 +50,8 @@ pub(super) fn database(
     db.set_max_subcompactions(1);
     db.set_write_buffer_manager(memtables);
     db.set_max_open_files(i32::try_from(options.open_files).unwrap_or(i32::MAX));
+    // With that limit, an open loads at most 16 tables of each family, and would start 15 threads for each family to do so.
+    db.set_max_file_opening_threads(1);
     if options.background_bytes_per_second > 0 {
         db.set_auto_tuned_ratelimiter(i64::from(options.background_bytes_per_second), 100_000, 10);
     }

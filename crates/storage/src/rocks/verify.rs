@@ -3,10 +3,14 @@
 use std::{fs, path::Path};
 
 use bytes::Bytes;
-use rocksdb::{DB, ReadOptions};
+use rocksdb::ReadOptions;
 use rustix::fs::{Advice, fadvise};
 
-use super::{Disk, RocksStore, classify};
+use super::{
+    Disk, RocksStore, classify,
+    files::{self, Kind},
+    open,
+};
 use crate::{Error, Verified, options::MIB};
 
 const VERIFY: &str = "checking the store";
@@ -40,7 +44,7 @@ impl Disk {
 
     /// Reads CURRENT and the MANIFEST, which a running database only writes.
     pub(super) fn verify_files(&self, path: &Path) -> Result<(), Error> {
-        let read = || DB::list_cf(&self.options, path).map(drop).map_err(|e| classify::of_read(VERIFY, &e));
+        let read = || open::list_families(VERIFY, path, &self.options).map(drop);
         // RocksDB may have begun a new MANIFEST between the two files.
         read().or_else(|_| read())
     }
@@ -49,9 +53,8 @@ impl Disk {
     pub(super) fn lacks_blob_files(&self, path: &Path) -> bool {
         let used = || self.property(self.families().body, c"rocksdb.live-blob-file-size");
         let before = used();
-        let Ok(files) = fs::read_dir(path) else { return false };
-        let blobs = files.flatten().filter(|file| file.path().extension().is_some_and(|ending| ending == "blob"));
-        let there: u64 = blobs.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum();
+        let Ok(blobs) = files::list(path, &[Kind::Blob]) else { return false };
+        let there: u64 = blobs.iter().filter_map(|blob| blob.metadata().ok()).map(|file| file.len()).sum();
         there < before && used() == before
     }
 }
@@ -64,10 +67,8 @@ impl RocksStore {
         cache.set_capacity(0);
         cache.set_capacity(*capacity);
         drop(capacity);
-        for entry in fs::read_dir(&self.path).into_iter().flatten().flatten() {
-            // Closing the file LOCK would release the lock.
-            let is_data = entry.path().extension().is_some_and(|ending| ending == "sst" || ending == "blob");
-            if is_data && let Ok(file) = fs::File::open(entry.path()) {
+        for path in files::list(&self.path, &[Kind::Table, Kind::Blob]).unwrap_or_default() {
+            if let Ok(file) = fs::File::open(path) {
                 fadvise(&file, 0, None, Advice::DontNeed).ok();
             }
         }

@@ -299,6 +299,19 @@ fn a_store_with_a_damaged_log_is_not_rebuilt() {
 }
 
 #[test]
+fn a_rebuilt_store_that_was_not_put_in_place_never_replaces_a_later_one() {
+    let data = tempfile::tempdir().unwrap();
+    let folder = damage::store(data.path());
+    flushed(&folder, 10);
+    flushed(&data.path().join("store.rebuilt"), 10);
+    damage::set_aside(data.path(), true).unwrap();
+    append(&*open(&folder), A, records(1..100, 10));
+    damage::finish_replacement(data.path()).unwrap();
+    assert_eq!(open(&folder).recover(A).unwrap().last.unwrap().index, 99);
+    assert_eq!(damage::stores_set_aside(data.path()), 2);
+}
+
+#[test]
 fn a_store_is_judged_by_what_it_is_at_the_next_start() {
     let data = tempfile::tempdir().unwrap();
     let folder = damage::store(data.path());
@@ -340,7 +353,8 @@ fn salvage_reads_the_entries_on_both_sides_of_a_damaged_block() {
     drop(store);
     let log = files(folder.path(), "log").pop().unwrap();
     fs::OpenOptions::new().write(true).open(log).unwrap().write_all_at(b"harm", 70_000).unwrap();
-    let store = RocksStore::open_for_salvage(folder.path(), options()).unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    let store = RocksStore::open_for_salvage(folder.path(), scratch.path(), options()).unwrap();
     let indexes: Vec<u64> = store.readable_heads(A, 0).records.iter().map(|record| record.index).collect();
     assert_eq!((indexes.first(), indexes.last()), (Some(&1), Some(&199)));
     assert!((166..199).contains(&indexes.len()), "one block of 32 KiB is lost: {indexes:?}");
@@ -363,11 +377,13 @@ fn salvage_reads_an_older_table_of_a_log_beside_a_damaged_one() {
             flip(table, 0, 1);
         }
     }
-    let (store, before) = (RocksStore::open_for_salvage(folder.path(), options()).unwrap(), contents(folder.path()));
-    let scratch = tempfile::tempdir().unwrap();
+    let (scratch, before) = (tempfile::tempdir().unwrap(), contents(folder.path()));
+    let store = RocksStore::open_for_salvage(folder.path(), scratch.path(), options()).unwrap();
     let heads = store.with_blanked_logs(scratch.path(), options()).unwrap().unwrap().readable_heads(A, 0);
     assert_eq!(Vec::from_iter(heads.records.iter().map(|record| record.index)), Vec::from_iter(1..10));
-    assert!(store.readable_heads(A, 0).records.is_empty(), "the damaged block hides them");
+    let hidden = store.readable_heads(A, 0);
+    assert!(hidden.records.is_empty(), "the damaged block hides them");
+    assert!(hidden.is_cut_off, "it has the end of the last group's log");
     assert!(contents(folder.path()) == before);
 }
 

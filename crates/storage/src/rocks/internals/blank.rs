@@ -10,23 +10,17 @@
 //! block = size bytes | type of compression u8 | checksum u32 LE
 //! ```
 
-use std::{
-    fs::{self, File},
-    io,
-    os::unix::fs::FileExt,
-    path::Path,
-};
+use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use rocksdb::LiveFile;
 
+use super::files::name_of;
 use crate::{
     keys,
-    rocks::{Disk, examine::name_of},
+    rocks::{Disk, sectors::Sectors},
 };
 
-/// The unit in which a disk fails to read. Unit: bytes.
-const SECTOR_BYTES: usize = 4096;
-/// A table with more damaged sectors or blocks than this is removed instead. Each failed read may take seconds.
+/// A table with more damaged blocks than this is removed instead.
 const DAMAGES_MAX: usize = 256;
 /// The type of compression and the checksum, which follow a block. Unit: bytes.
 const TRAILER_BYTES: usize = 5;
@@ -59,15 +53,8 @@ impl Mismatch {
 /// Gives a table in `folder` a file of its own, with zeros for what cannot be read. Returns whether enough could be read.
 pub(crate) fn unshare(folder: &Path, table: &LiveFile) -> io::Result<bool> {
     let path = folder.join(name_of(table));
-    let (shared, mut content, mut failures) = (File::open(&path)?, vec![0; table.size], 0);
-    for (sector, offset) in content.chunks_mut(SECTOR_BYTES).zip((0..).step_by(SECTOR_BYTES)) {
-        failures += usize::from(shared.read_exact_at(sector, offset).is_err());
-        if failures > DAMAGES_MAX {
-            return Ok(false);
-        }
-    }
-    fs::remove_file(&path)?;
-    fs::write(path, content).map(|()| true)
+    let sectors = Sectors::read(&path, table.size)?;
+    if sectors.is_given_up() { Ok(false) } else { sectors.replace(&path).map(|()| true) }
 }
 
 /// Empties the damaged data blocks of a table that was [unshared](unshare). Returns whether all of it can be read then.

@@ -4,7 +4,7 @@
 //! unless its cause is known to lie elsewhere. A failed write is damage only if it reports a read, since RocksDB
 //! answers all writes with the error that a compaction has met.
 
-use std::{io, sync::Arc};
+use std::{io, path::Path, sync::Arc};
 
 use rocksdb::ErrorKind;
 use rustix::io::Errno;
@@ -61,11 +61,22 @@ pub(crate) fn of_write(operation: &'static str, error: &rocksdb::Error) -> Error
 }
 
 /// Classifies the error of a read that does not go through RocksDB.
-pub(crate) fn of_file(operation: &'static str, error: &io::Error) -> Error {
+pub(crate) fn of_file(operation: &'static str, path: &Path, error: &io::Error) -> Error {
+    let cause = format!("{}: {error}", path.display());
     match Errno::from_io_error(error) {
-        Some(errno) if UNRELATED_TO_DATA.contains(&errno) => Error::disk(operation, error),
-        Some(_) | None => unreadable(operation, error),
+        Some(errno) if UNRELATED_TO_DATA.contains(&errno) => Error::disk(operation, cause),
+        Some(_) | None => unreadable(operation, cause),
     }
+}
+
+/// Classifies a failed read of which RocksDB has only logged the text.
+pub(super) fn of_io_text(operation: &'static str, text: &str) -> Error {
+    if is_damage(&ErrorKind::IOError, text) { unreadable(operation, text) } else { Error::disk(operation, text) }
+}
+
+/// Returns whether an open has failed because the database is open already. RocksDB has no code of its own for that.
+pub(crate) fn is_lock_held(error: &rocksdb::Error) -> bool {
+    ["lock file", "lock hold by current process"].iter().any(|words| error.as_ref().contains(words))
 }
 
 fn unreadable(operation: &'static str, cause: impl ToString) -> Error {
@@ -114,11 +125,11 @@ mod tests {
         let read = |errno| format!("IO error: While pread offset 7 len 9: /d/000012.blob: {}", system_text(errno));
         for errno in [Errno::IO, Errno::NOENT, Errno::BADMSG, Errno::UCLEAN, Errno::STALE, Errno::NODATA] {
             assert!(is_damage(&ErrorKind::IOError, &read(errno)), "{errno}");
-            assert!(of_file("reading", &errno.into()).is_damage(), "{errno}");
+            assert!(of_file("reading", Path::new("file"), &errno.into()).is_damage(), "{errno}");
         }
         for errno in UNRELATED_TO_DATA {
             assert!(!is_damage(&ErrorKind::IOError, &read(errno)), "{errno}");
-            assert!(!of_file("reading", &errno.into()).is_damage(), "{errno}");
+            assert!(!of_file("reading", Path::new("file"), &errno.into()).is_damage(), "{errno}");
         }
         assert!(is_damage(&ErrorKind::Unknown, "something new"));
         assert!(!is_damage(&ErrorKind::ShutdownInProgress, "Shutdown in progress: "));

@@ -10,6 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use super::files::{self, Kind};
 use crate::{options::KIB, rocks::Disk};
 
 /// At any offset, these bytes read as a record of an older log, at which recovery stops. It would skip zeros, and continue behind
@@ -75,14 +76,7 @@ impl LogFile {
 }
 
 fn newest_log(folder: &Path) -> io::Result<PathBuf> {
-    let mut newest = None;
-    for entry in fs::read_dir(folder)? {
-        let name = entry?.file_name();
-        let number = name.to_str().and_then(|name| name.strip_suffix(".log")?.parse::<u64>().ok());
-        newest = newest.max(number.map(|number| (number, name)));
-    }
-    let (_, name) = newest.ok_or(io::ErrorKind::NotFound)?;
-    Ok(folder.join(name))
+    Ok(files::list(folder, &[Kind::Log])?.pop().ok_or(io::ErrorKind::NotFound)?)
 }
 
 #[cfg(test)]
