@@ -198,7 +198,9 @@ fn a_shared_queue_ends_with_its_longest_lease_and_a_restore_does_not_shorten_tha
     group.run(Command::Detach { queue: QUEUE, number: 1 });
     group.wait(60);
     (group.now, group.index) = (1_000_000, 100);
-    group.machine.leave_cluster(types::Timestamp(group.now));
+    let mut restored = queue::OfflineMachine::new(group.machine.clone(), |_| true);
+    restored.leave_cluster(types::Timestamp(group.now));
+    group.machine = queue::Machine::clone(&restored);
     assert_eq!([39, 1].map(|ms| group.wait(ms).ended.len()), [0, 1]);
 }
 

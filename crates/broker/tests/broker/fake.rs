@@ -418,6 +418,7 @@ impl Fake {
     fn answer(&self, group: GroupId, reply: &Reply) -> Answer {
         match reply {
             Reply::Got(got) => Answer::Got(*got, self.record(group, got.message)),
+            reply if reply.is_half_done() => Answer::Repairing { retry_after: std::time::Duration::ZERO },
             Reply::Peeked(peeked) if self.is_repairing(group, &peeked.messages) => {
                 Answer::Repairing { retry_after: std::time::Duration::from_secs(1) }
             }

@@ -71,8 +71,9 @@ impl World {
             }
             Event::Restore => {
                 for (group, machine) in [(&mut self.source, source), (&mut self.target, target)] {
-                    group.machine = machine;
-                    group.machine.leave_cluster(Timestamp(group.now));
+                    let mut restored = queue::OfflineMachine::new(machine, |_| true);
+                    restored.leave_cluster(Timestamp(group.now));
+                    group.machine = Machine::clone(&restored);
                     group.index += 1;
                 }
             }

@@ -181,8 +181,9 @@ fn a_group_that_has_carried_out_a_commit_answers_for_one_that_has_lost_the_decis
     recovered.run(Command::Restart(Box::default()));
     assert_eq!(recovered.ready(QUEUE), 0);
     assert_eq!(run(&mut healthy, TransactionStep::Resolve(id(1))), Reply::Done);
-    recovered.machine.end_transactions(|id| healthy.machine.known_commits().any(|known| known == id));
-    assert_eq!(recovered.machine.live_messages(), 0);
+    let mut recovered = queue::OfflineMachine::new(recovered.machine, |_| true);
+    recovered.end_transactions(|id| healthy.machine.known_commits().any(|known| known == id));
+    assert_eq!(recovered.live_messages(), 0);
 }
 
 #[test]

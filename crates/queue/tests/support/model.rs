@@ -310,7 +310,7 @@ impl Model {
                 let now = self.now;
                 match self.at(*queue, effects) {
                     Some(queue) => queue.recall(chunk.consumer(*number), *keep_up_to, now),
-                    None => Reply::Stopped { last_seq: 0, ready: 0, is_labelling: false },
+                    None => Reply::Stopped { last_seq: 0, ready: 0, is_labelling: false, is_catching_up: false },
                 }
             }
             Command::StopDeliveries { queue, number, keep_up_to } => {

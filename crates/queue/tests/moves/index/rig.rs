@@ -206,7 +206,8 @@ impl Rig {
             assert_eq!((sent.redelivered, sent.delivery_count), (message.is_redelivered, message.failures));
             delivered.push(sent.message);
         }
-        let stored = Vec::from_iter(self.group.machine.messages_of(QUEUE));
+        let stored =
+            Vec::from_iter(queue::OfflineMachine::new(self.group.machine.clone(), |_| true).messages_of(QUEUE));
         let before_drops = has_dropped.then(|| self.model.clone());
         if has_dropped {
             self.drop_overflow(&stored, &delivered);

@@ -264,7 +264,7 @@ impl Queue {
             consumer.credit
         });
         self.withdraw(key, keep_up_to, true, now);
-        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false }
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false, is_catching_up: false }
     }
 
     pub fn competitors(&self, key: ConsumerKey) -> Vec<&Consumer> {
@@ -282,7 +282,7 @@ impl Queue {
         });
         let marks = self.competitors(key).iter().any(|other| other.next_seq > 1);
         self.withdraw(key, keep_up_to, marks, now);
-        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false }
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false, is_catching_up: false }
     }
 
     pub fn withdraw(&mut self, key: ConsumerKey, keep_up_to: u64, marks: bool, now: u64) {
