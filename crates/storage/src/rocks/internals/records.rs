@@ -13,6 +13,7 @@
 use std::{
     fs::File,
     io::{self, Read},
+    ops::Range,
     path::Path,
     sync::LazyLock,
 };
@@ -126,7 +127,7 @@ fn check(path: &Path) -> io::Result<u64> {
 /// That includes the first part of a split record whose rest is damaged. RocksDB would add it to the checksum of the next split
 /// record, and then refuse the whole database.
 pub(crate) fn erase_damage(content: &mut [u8], log: u64) {
-    let mut first_part = None;
+    let mut first_part: Option<Range<usize>> = None;
     for start in (0..content.len()).step_by(BLOCK_BYTES.into()) {
         let (mut at, end) = (start, content.len().min(start + usize::from(BLOCK_BYTES)));
         while at + HEADER_BYTES <= end {
