@@ -10,12 +10,12 @@ use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use openraft::{
     async_runtime::WatchReceiver,
     errors::Fatal,
-    raft::{TransferLeaderRequest, VoteRequest, VoteResponse},
+    raft::{VoteRequest, VoteResponse},
 };
 use tokio::time::Instant;
 use types::NodeId;
 
-use super::{Group, pulse::QUIET_BEATS};
+use super::{Group, pulse::QUIET_BEATS, restart::NOBODY};
 use crate::{
     config::Timers,
     machine::Machine,
@@ -120,19 +120,19 @@ impl<M: Machine> Group<M> {
         if is_obsolete() || !self.may_stand() || (!is_supported && highest == vote) {
             return Ok(false);
         }
-        if is_supported {
+        if is_supported && !self.raft.is_leader() {
             if cause == Cause::LeaderGone {
                 self.votes.succeed_in(vote.leader_id.term + 1);
             }
-            if self.raft.is_leader() {
-                // openraft starts no election at a leader, except for a transfer. One that it refuses is tried again.
-                self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, self.node.0, None)).await?.ok();
-            } else {
-                self.raft.trigger().elect(false).await?;
-            }
+            self.raft.trigger().elect(false).await?;
         } else {
-            // Without the others' term, its pre-votes would be refused for ever. Nobody gets the answer, so no vote is granted.
-            let vote = Vote::new(highest.leader_id.term, highest.leader_id.node_id);
+            // Without the others' term, its pre-votes would be refused for ever. And openraft starts no election at a leader, so
+            // that steps down into the next term first. Nobody gets the answer, so no vote is granted.
+            let vote = if is_supported {
+                Vote::new(vote.leader_id.term + 1, NOBODY)
+            } else {
+                Vote::new(highest.leader_id.term, highest.leader_id.node_id)
+            };
             let request = self.exempt_from_lease(VoteRequest::new(vote, self.log.last_log_id())).await?;
             self.raft.vote(request).now_or_never();
         }

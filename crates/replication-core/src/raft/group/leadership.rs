@@ -43,9 +43,14 @@ impl<M: Machine> Group<M> {
     /// A transfer cannot be cancelled, and the group accepts no writes until somebody is elected. A node counts as up for seconds
     /// after it has hung, so each voter is asked first, while the group still accepts writes.
     pub(crate) async fn offer_to(&self, heirs: impl IntoIterator<Item = NodeId>) -> Option<NodeId> {
+        let term = self.term();
         for heir in heirs {
-            if self.answers(heir).await && self.voters().contains(&heir) {
-                self.leadership.offer(self.term(), heir);
+            let has_answered = self.answers(heir).await;
+            if !self.raft.is_leader() || self.term() != term {
+                return None;
+            }
+            if has_answered && self.voters().contains(&heir) {
+                self.leadership.offer(term, heir);
                 // Nothing is proposed until the heir has the whole log, with the proposals that are still on their way into it.
                 self.hurry(u64::try_from(batcher::DELAYED_IN_FLIGHT_MAX).unwrap_or(0));
                 return self.raft.trigger().transfer_leader(heir.0).await.ok().map(|()| heir);

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The leader of these entries. No node has this id, so none acts on their outcomes.
-const NOBODY: u64 = 0;
+pub(super) const NOBODY: u64 = 0;
 
 impl<M: Machine> Group<M> {
     /// Returns whether this replica, or an earlier one on this node, has had an entry of this term or a later one.

@@ -221,8 +221,9 @@ async fn a_leader_whose_transfer_nobody_takes_up_is_elected_again_after_a_pre_vo
         _ = group.offer_to([NodeId(2)]) => {}
         () = script.grant_all() => {}
     }
-    script.sent_within(HOUR).await;
+    script.sent_within(SLOW_SYNC).await;
     assert_eq!(group.term(), 2, "no majority would vote for it");
-    script.elect_in(3).await;
+    // That is long before openraft's own timeout. It steps down into term 3.
+    tokio::time::timeout(SLOW_SYNC, script.elect_in(4)).await.unwrap();
     assert!(!group.is_offered_to(NodeId(2)));
 }
