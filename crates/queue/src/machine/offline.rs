@@ -103,12 +103,13 @@ impl OfflineMachine {
             .flat_map(|run| (0..run.count).map(move |at| MessageRef { index: run.index, slot: run.first_slot + at }))
     }
 
-    /// Keeps messages from consumers that do not acknowledge: a delivery would settle them, and reach nobody.
+    /// Stops deliveries. They would reach nobody, and settle the messages of a consumer that does not acknowledge.
     fn revoke_credit(&mut self) {
         for (_, queue) in self.0.queues.iter_mut().filter(|(_, queue)| queue.consumers.attached() > 0) {
             let consumers = &mut Arc::make_mut(queue).consumers;
             for slot in consumers.slots() {
-                consumers.get_mut(slot).credit = 0;
+                let consumer = consumers.get_mut(slot);
+                (consumer.credit, consumer.options.prefetch) = (0, 0);
                 consumers.settle_ring(slot);
             }
         }
