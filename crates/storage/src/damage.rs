@@ -218,7 +218,10 @@ pub fn reexamine(known: &KnownDamage, options: &Options) -> Result<Finding, Erro
 /// When the directory cannot be read.
 pub fn size_and_free(data_dir: &Path) -> io::Result<(u64, u64)> {
     let space = rustix::fs::statvfs(data_dir)?;
-    Ok((folder_bytes(&store(data_dir))?, space.f_bavail.saturating_mul(space.f_frsize)))
+    // It is deleted when the store is set aside.
+    let ballast = Ballast::bytes_in(&store(data_dir))?;
+    let free = space.f_bavail.saturating_mul(space.f_frsize);
+    Ok((folder_bytes(&store(data_dir))?.saturating_sub(ballast), free.saturating_add(ballast)))
 }
 
 /// Returns the number of stores in a data directory that were moved aside.

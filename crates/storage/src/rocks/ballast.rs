@@ -62,6 +62,11 @@ impl Ballast {
         }
     }
 
+    /// Returns the space that the file of an earlier process holds. Unit: bytes.
+    pub(crate) fn bytes_in(folder: &Path) -> io::Result<u64> {
+        bytes_at(&folder.join(NAME))
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
@@ -102,11 +107,7 @@ impl Ballast {
     }
 
     fn count(&self) -> io::Result<()> {
-        let bytes = match fs::metadata(&self.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
-            file => held_bytes(&file?),
-        };
-        self.bytes.store(bytes, Ordering::Relaxed);
+        self.bytes.store(bytes_at(&self.path)?, Ordering::Relaxed);
         Ok(())
     }
 }
@@ -132,6 +133,13 @@ impl Growth {
     }
 }
 
+fn bytes_at(path: &Path) -> io::Result<u64> {
+    match fs::metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
+        file => Ok(held_bytes(&file?)),
+    }
+}
+
 fn held_bytes(file: &Metadata) -> u64 {
     file.len().min(file.blocks().saturating_mul(BLOCK_BYTES))
 }
@@ -141,6 +149,16 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    #[test]
+    fn it_is_no_part_of_the_size_that_a_new_store_needs() {
+        let data_dir = tempfile::tempdir().unwrap();
+        let store = crate::damage::store(data_dir.path());
+        fs::create_dir(&store).unwrap();
+        fs::write(store.join("000007.sst"), [1; 100]).unwrap();
+        Ballast::new(&store).grow_to(1 << 20).unwrap();
+        assert_eq!(crate::damage::size_and_free(data_dir.path()).unwrap().0, 100);
+    }
 
     #[test]
     fn it_takes_real_blocks_gives_them_back_in_parts_and_does_not_grow_while_it_is_lent() {
