@@ -10,6 +10,7 @@ use std::{
     io::{self, BufWriter, ErrorKind, Read, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
+    sync::OnceLock,
 };
 
 use super::{Directory, Error, Folder, FolderMut};
@@ -23,7 +24,8 @@ const WORKSPACES: &str = "round.partial";
 #[derive(Debug)]
 pub struct Claim {
     directory: Directory,
-    workspace: PathBuf,
+    /// Empty while the disk has had no room for it.
+    workspace: OnceLock<PathBuf>,
     _lock: Lock,
 }
 
@@ -33,8 +35,7 @@ impl Claim {
     /// # Errors
     /// When another follower has it, it cannot be locked, or the disk fails.
     pub fn take(path: &Path) -> Result<Claim, Error> {
-        let mut private = DirBuilder::new();
-        private.recursive(true).mode(0o700).create(path)?;
+        create_private(path)?;
         let lock = Lock::take(&path.join(LOCK))?.ok_or(Error::OtherFollower)?;
         let workspaces = path.join(WORKSPACES);
         match fs::symlink_metadata(&workspaces) {
@@ -44,20 +45,33 @@ impl Claim {
             Err(error) => Err(error),
         }
         .map_err(|error| cannot_delete(WORKSPACES, &error))?;
-        private.create(&workspaces)?;
-        let workspace = tempfile::Builder::new().prefix("").rand_bytes(12).tempdir_in(&workspaces)?.keep();
-        let claim = Claim { directory: Directory(path.to_owned()), workspace, _lock: lock };
+        let claim = Claim { directory: Directory(path.to_owned()), workspace: OnceLock::new(), _lock: lock };
+        // The follower has to start on a full disk, which it then prunes.
+        match claim.workspace().map(drop) {
+            Err(Error::Io(error)) if is_full(&error) => Ok(claim),
+            made => made.map(|()| claim),
+        }
+    }
+
+    /// Returns the workspace, and creates it at the first call that finds room.
+    fn workspace(&self) -> Result<&Path, Error> {
+        if let Some(workspace) = self.workspace.get() {
+            return Ok(workspace);
+        }
+        let workspaces = self.directory.0.join(WORKSPACES);
+        create_private(&workspaces)?;
+        let workspace = tempfile::Builder::new().prefix("").rand_bytes(12).tempdir_in(&workspaces)?;
         // Of two that start at once, at least one sees the other's workspace, or has deleted it.
         if fs::read_dir(&workspaces)?.count() > 1 {
             return Err(Error::OtherFollower);
         }
-        Ok(claim)
+        Ok(self.workspace.get_or_init(|| workspace.keep()))
     }
 
     /// Returns the reason why a change has failed.
     fn explain(&self, error: Error) -> Error {
-        match File::open(&self.workspace).map_err(|error| error.kind()) {
-            Err(ErrorKind::NotFound | ErrorKind::StaleNetworkFileHandle) => Error::OtherFollower,
+        match self.workspace.get().and_then(|workspace| File::open(workspace).err()).map(|error| error.kind()) {
+            Some(ErrorKind::NotFound | ErrorKind::StaleNetworkFileHandle) => Error::OtherFollower,
             _ => error,
         }
     }
@@ -75,7 +89,7 @@ impl Folder for Claim {
 
 impl FolderMut for Claim {
     fn create(&self, name: &str, fill: &mut dyn FnMut(&mut dyn Write) -> Result<(), Error>) -> Result<(), Error> {
-        let partial = self.workspace.join("new");
+        let partial = self.workspace()?.join("new");
         let mut write = || {
             let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial)?;
             let mut file = BufWriter::new(file);
@@ -92,13 +106,17 @@ impl FolderMut for Claim {
     }
 
     fn remove(&self, name: &str) -> Result<(), Error> {
-        let (path, old) = (self.directory.0.join(name), self.workspace.join("old"));
-        let removed = match fs::rename(&path, &old) {
-            Ok(()) => fs::remove_file(&old),
-            // The workspace is still there, but a copy-on-write file system needs room for a rename.
-            Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
-                fs::remove_file(&path)
-            }
+        let path = self.directory.0.join(name);
+        let rename = |old: PathBuf| fs::rename(&path, &old).map(|()| old);
+        let moved = match self.workspace() {
+            Ok(workspace) => rename(workspace.join("old")),
+            Err(Error::Io(error)) => Err(error),
+            Err(error) => return Err(error),
+        };
+        let removed = match moved {
+            Ok(old) => fs::remove_file(old),
+            // There is no room for the workspace, or on a copy-on-write file system for a rename.
+            Err(error) if is_full(&error) => fs::remove_file(&path),
             Err(error) => Err(error),
         };
         removed.map_err(|error| self.explain(cannot_delete(name, &error)))
@@ -112,8 +130,17 @@ impl FolderMut for Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         // The next follower deletes what stays. A successor's workspace keeps the outer folder.
-        fs::remove_dir_all(&self.workspace).and_then(|()| fs::remove_dir(self.directory.0.join(WORKSPACES))).ok();
+        let removed = self.workspace.get().map_or(Ok(()), fs::remove_dir_all);
+        removed.and_then(|()| fs::remove_dir(self.directory.0.join(WORKSPACES))).ok();
     }
+}
+
+fn create_private(folder: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(folder)
+}
+
+fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
 fn cannot_delete(name: &str, error: &io::Error) -> Error {
