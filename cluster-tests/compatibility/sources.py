@@ -13,6 +13,8 @@ PACKAGE = "quorate_sender"
 GOLDEN_FILES = [
     "crates/*/golden/*.bin",
     "crates/*/tests/golden/*.bin",
+    "crates/proto/tests/golden/replay/*.bin",
+    "cluster-tests/golden/data/*",
     "cluster-tests/links/*.backup",
     "cluster-tests/links/*.rounds/*",
     "cluster-tests/links/packed/*.age",
