@@ -200,7 +200,7 @@ fn a_shared_queue_ends_with_its_longest_lease_and_a_restore_does_not_shorten_tha
     (group.now, group.index) = (1_000_000, 100);
     let mut restored = queue::OfflineMachine::new(group.machine.clone(), |_| true);
     restored.leave_cluster(types::Timestamp(group.now));
-    group.machine = queue::Machine::clone(&restored);
+    group.machine = Machine::clone(&restored);
     assert_eq!([39, 1].map(|ms| group.wait(ms).ended.len()), [0, 1]);
 }
 

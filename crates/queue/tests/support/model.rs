@@ -322,6 +322,7 @@ impl Model {
             Command::PeekHeld { queue, number, seq } => {
                 let held = self.at(*queue, effects).and_then(|queue| queue.held(chunk.consumer(*number), *seq));
                 Reply::Peeked(Peeked {
+                    is_half_done: false,
                     messages: held.map(|held| held.reference).into_iter().collect(),
                     next: None,
                     next_key: None,

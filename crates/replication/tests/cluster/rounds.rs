@@ -31,7 +31,7 @@ struct Site {
 struct Promoted {
     bodies: Vec<String>,
     without_body: u64,
-    queues: queue::Machine,
+    queues: queue::OfflineMachine,
 }
 
 impl Site {

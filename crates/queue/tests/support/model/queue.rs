@@ -104,6 +104,7 @@ impl Queue {
         });
         let count = fits.count().max(1).min(all.len());
         Peeked {
+            is_half_done: false,
             next_key: None,
             counts: Vec::new(),
             places: Vec::new(),
