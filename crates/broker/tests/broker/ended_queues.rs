@@ -217,8 +217,23 @@ async fn a_message_for_a_queue_that_is_only_just_being_declared_comes_there() {
 }
 
 #[tokio::test]
-async fn a_commit_returns_what_no_queue_has_taken_before_it_is_answered() {
+async fn a_commit_that_meets_a_deleted_queue_is_rolled_back() {
     let (fake, broker) = Fake::start();
+    let (mut client, mut other) = two(&broker).await;
+    client.send(1, tx::Select {});
+    client.expect::<tx::SelectOk>().await;
+    client.publish_mandatory("", "q", "m");
+    meets_a_deleted_queue(&fake, &mut other, |client| client.send(1, tx::Commit {}), &mut client);
+    let close = client.expect::<amqp_codec::methods::channel::Close>().await;
+    assert!(
+        close.reply_text.to_string().ends_with("rolled back: queue 'q' in vhost '/' has been deleted"),
+        "{close:?}"
+    );
+}
+
+#[tokio::test]
+async fn before_data_format_4_a_commit_returns_what_no_queue_has_taken_before_it_is_answered() {
+    let (fake, broker) = Fake::start_in(capabilities::DataFormat::V3);
     let (mut client, mut other) = two(&broker).await;
     client.send(1, tx::Select {});
     client.expect::<tx::SelectOk>().await;

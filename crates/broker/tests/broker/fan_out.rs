@@ -22,7 +22,10 @@ const IN_FLIGHT_MAX: usize = 8 * 1024 * 1024;
 
 /// A fanout exchange `wide` with the queues `q0`, `q1` and so on, all in one group.
 async fn wide(queues: usize) -> (Arc<Fake>, Arc<Broker>, Client) {
-    let (fake, broker) = Fake::start();
+    wide_in(Fake::start(), queues).await
+}
+
+async fn wide_in((fake, broker): (Arc<Fake>, Arc<Broker>), queues: usize) -> (Arc<Fake>, Arc<Broker>, Client) {
     let mut client = Client::connect(&broker).await;
     declare_with(&mut client, "wide", "fanout", Vec::new()).await;
     let mut creations = Vec::new();
@@ -143,8 +146,8 @@ async fn a_close_waits_for_messages_that_flow_control_holds_back() {
 }
 
 #[tokio::test]
-async fn a_commit_is_split_by_what_it_costs_and_answered_when_all_of_it_is_done() {
-    let (fake, _broker, mut client) = wide(400).await;
+async fn before_data_format_4_a_commit_is_split_by_what_it_costs_and_answered_when_all_of_it_is_done() {
+    let (fake, _broker, mut client) = wide_in(Fake::start_in(capabilities::DataFormat::V3), 400).await;
     client.send(1, tx::Select {});
     client.expect::<tx::SelectOk>().await;
     fake.hold();

@@ -43,7 +43,7 @@ async fn meddle(fake: &Fake, client: &mut Client, is_meant: fn(&Command) -> bool
 }
 
 #[tokio::test]
-async fn a_move_whose_answers_are_lost_loses_no_message() {
+async fn before_data_format_4_a_move_whose_answers_are_lost_loses_no_message() {
     let is_enqueue: fn(&Command) -> bool = |command| matches!(command, Command::Enqueue(_));
     let is_get: fn(&Command) -> bool = |command| matches!(command, Command::Get { .. });
     let release: fn(&Fake) = Fake::release_without_answers;
@@ -53,7 +53,7 @@ async fn a_move_whose_answers_are_lost_loses_no_message() {
         (is_get, Fake::release_without_answers, 2, 0),
         (is_get, Fake::fail_held, 2, 0),
     ] {
-        let (fake, broker) = Fake::start();
+        let (fake, broker) = Fake::start_in(capabilities::DataFormat::V3);
         let mut client = Client::connect(&broker).await;
         let [source, target] = queues(&fake, &mut client, &["a", "b"]).await;
         fake.hold();
@@ -72,7 +72,7 @@ async fn a_move_that_is_given_up_leaves_the_messages_where_they_were() {
     fake.hold();
     {
         let moving = broker.move_messages(source, target, None);
-        let held = meddle(&fake, &mut client, |command| matches!(command, Command::Enqueue(_)), Fake::forget_held);
+        let held = meddle(&fake, &mut client, |command| matches!(command, Command::Transaction(_)), Fake::forget_held);
         tokio::select! {
             _ = moving => panic!("it waits"),
             () = held => {}

@@ -180,7 +180,8 @@ async fn large_connects_share_a_budget_and_small_ones_need_none() {
     };
     let servers: Vec<_> = (0..40).map(|_| begin()).collect();
     assert_eq!(servers.iter().filter(|server| !server.is_closed()).count(), 32, "128 KiB each");
-    assert!(!Peer::connect(&broker, Config::default(), persistent(Version::V311)).await.0.server.is_closed());
+    let small = Connect { client_id: "small".into(), ..persistent(Version::V311) };
+    assert!(!Peer::connect(&broker, Config::default(), small).await.0.server.is_closed());
     drop(servers);
     assert!(!begin().is_closed());
 }

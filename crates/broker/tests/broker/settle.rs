@@ -56,7 +56,7 @@ async fn acks_may_wait_for_the_next_entry_but_a_requeue_or_a_commit_may_not() {
     client.ack(3, false);
     fake.clear_log();
     client.send(1, tx::Commit {});
-    assert!(matches!(fake.log()[0].commands[0], Command::Settle { .. }));
+    assert!(fake.log()[0].commands.iter().any(|command| matches!(command, Command::Transaction(_))));
     assert!(!fake.is_deferring());
 }
 

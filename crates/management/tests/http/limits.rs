@@ -33,7 +33,7 @@ async fn every_quota_survives_an_export_and_an_import() {
 
 #[tokio::test]
 async fn a_request_with_a_quota_changes_nothing_without_the_feature_flag() {
-    let (_fake, server) = site().await;
+    let (_fake, server) = crate::rights::site_in(capabilities::DataFormat::V3).await;
     let limits = json!({"max-connections": 1, "max-exchanges": 1});
     let body = json!({"value": limits, "limits": limits, "tags": "", "password": "p"});
     for route in [PARAMETER, "PUT /api/users/u"] {

@@ -368,7 +368,8 @@ async fn definitions_of_a_vhost_go_into_another() {
 
 #[tokio::test]
 async fn tools_learn_what_they_ask_first() {
-    let (_fake, server) = site().await;
+    // In the first format, so that there are flags to enable.
+    let (_fake, server) = crate::rights::site_in(capabilities::DataFormat::V1).await;
     for (route, expected) in [
         ("GET /api/version", json!("4.3.0")),
         ("GET /api/auth", json!({"oauth_enabled": false})),

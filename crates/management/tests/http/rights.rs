@@ -369,7 +369,12 @@ pub(crate) fn permit(fake: &Fake, user: &str, vhost: &str, [configure, write, re
 
 /// A node with [`USERS`] in all their [`PLACES`], and the exchange and vhost `x`.
 pub(crate) async fn site() -> (Arc<Fake>, Server) {
-    let (fake, broker) = Fake::start();
+    site_in(capabilities::DataFormat::LATEST).await
+}
+
+/// The same in a cluster that has not switched beyond this data format.
+pub(crate) async fn site_in(format: capabilities::DataFormat) -> (Arc<Fake>, Server) {
+    let (fake, broker) = Fake::start_in(format);
     for vhost in ["other", "x"] {
         fake.change(Command::PutVhost(PutVhost { vhost: short(vhost), ..PutVhost::default() }));
     }

@@ -16,6 +16,12 @@ fn replay(commands: &[Command]) -> Machine {
     machine
 }
 
+/// Returns the queue whose settings a command announces even if they stay the same. Its group then compares them itself.
+fn always_announced(machine: &Machine, command: &Command) -> Option<types::QueueId> {
+    let Command::SetQueueArguments { queue, .. } = command else { return None };
+    machine.queue_by_id(*queue).map(|queue| queue.id)
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -26,7 +32,8 @@ proptest! {
             let before = machine.clone();
             let (reply, events) = machine.apply(command, Timestamp(at));
             machine.check().unwrap();
-            prop_assert_eq!(events.is_empty(), machine == before || matches!(command, Command::Bootstrap(_)) && at > 1);
+            let is_silent = machine == before && always_announced(&machine, command).is_none();
+            prop_assert_eq!(events.is_empty(), is_silent || matches!(command, Command::Bootstrap(_)) && at > 1);
             if matches!(reply, Reply::Refused(_)) {
                 prop_assert!(events.is_empty());
             }
@@ -52,7 +59,7 @@ proptest! {
         let mut machine = Machine::latest();
         for (at, command) in (1..).zip(&commands) {
             let before: BTreeMap<_, _> =
-                machine.queues().map(|queue| (queue.id, machine.effective_queue(queue))).collect();
+                machine.queues().map(|queue| (queue.id, (machine.effective_queue(queue), queue.is_paused))).collect();
             let (_, events) = machine.apply(command, Timestamp(at));
             let told: BTreeSet<_> = events.iter().filter_map(|event| match event {
                 Event::QueueSettingsChanged { queue, .. } => Some(*queue),
@@ -60,8 +67,8 @@ proptest! {
             }).collect();
             let changed: BTreeSet<_> = machine.queues().filter(|queue| {
                 let now = machine.effective_queue(queue);
-                before.get(&queue.id).is_some_and(|before| !before.has_same_effect(&now))
-            }).map(|queue| queue.id).collect();
+                before.get(&queue.id).is_some_and(|(before, was_paused)| !before.has_same_effect(&now) || *was_paused != queue.is_paused)
+            }).map(|queue| queue.id).chain(always_announced(&machine, command)).collect();
             prop_assert_eq!(told, changed);
         }
     }
@@ -109,7 +116,7 @@ proptest! {
             }
             let once = machine.clone();
             let (_, events) = machine.apply(command, Timestamp(at));
-            prop_assert!(machine == once && events.is_empty(), "{:?}", command);
+            prop_assert!(machine == once && events.is_empty() == always_announced(&machine, command).is_none(), "{:?}", command);
         }
     }
 

@@ -146,8 +146,6 @@ async fn a_queue_keeps_the_messages_that_a_selector_skips() {
 async fn a_filter_that_cannot_be_applied_refuses_the_link() {
     let (_fake, _broker, _client, mut peer) = start().await;
     for (filter, condition) in [
-        // The cluster lacks data format 4.
-        (selector("n = 1"), "amqp:precondition-failed"),
         (selector("n = "), "amqp:invalid-field"),
         (filter("amqp:sql-filter", Value::String(b"n = 1")), "amqp:not-implemented"),
         (filter("rabbitmq:stream-offset-spec", Value::String(b"first")), "amqp:not-implemented"),
@@ -156,6 +154,13 @@ async fn a_filter_that_cannot_be_applied_refuses_the_link() {
         let link = peer.receiver(Source { filter, ..source("/queues/q") }).await;
         assert_eq!(peer.condition(link).as_deref(), Some(condition));
     }
+}
+
+#[tokio::test]
+async fn before_data_format_4_a_selector_on_a_queue_refuses_the_link() {
+    let (_fake, _broker, _client, mut peer) = super::start_in(capabilities::DataFormat::V3).await;
+    let link = peer.receiver(Source { filter: selector("n = 1"), ..source("/queues/q") }).await;
+    assert_eq!(peer.condition(link).as_deref(), Some("amqp:precondition-failed"));
 }
 
 #[tokio::test]

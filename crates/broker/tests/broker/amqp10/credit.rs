@@ -39,7 +39,7 @@ async fn lowered_credit_returns_messages_uncounted_and_the_consumer_goes_on() {
         assert_eq!(peer.take(link).await.iter().map(Received::body).collect::<Vec<_>>(), ["0"]);
         let other = peer.receiver(source("/queues/q")).await;
         let next = peer.receive(other, 1).await.remove(0);
-        assert_eq!((next.body().as_str(), next.acquisition()), ("1", (false, 0)));
+        assert_eq!((next.body().as_str(), next.acquisition()), ("1", (true, 0)));
         assert_eq!(peer.bodies(link, 10).await, ["2", "3", "4"]);
     }
 }

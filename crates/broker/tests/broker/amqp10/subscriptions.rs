@@ -48,12 +48,18 @@ async fn no_local_skips_the_messages_of_the_own_connection() {
 }
 
 #[tokio::test]
-async fn a_durable_subscription_lasts_until_it_is_closed_or_changed() {
-    let (_fake, broker, _client, mut peer) = start().await;
-    let link = peer.named_receiver("s", durable("n > 0")).await;
+async fn before_data_format_4_a_second_durable_subscriber_is_refused() {
+    let (_fake, broker, _client, mut peer) = super::start_in(DataFormat::V3).await;
+    peer.named_receiver("s", durable("n > 0")).await;
     let mut twin = Peer::connect(&broker).await;
     let second = twin.named_receiver("s", durable("n > 0")).await;
     assert_eq!(twin.condition(second).unwrap(), "amqp:resource-locked");
+}
+
+#[tokio::test]
+async fn a_durable_subscription_lasts_until_it_is_closed_or_changed() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let link = peer.named_receiver("s", durable("n > 0")).await;
     peer.detach(link, false).await;
     publish(&mut peer, 0..2).await;
     let link = peer.named_receiver("s", durable("n > 0")).await;

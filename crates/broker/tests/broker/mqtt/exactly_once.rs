@@ -92,7 +92,13 @@ async fn interrupt_after(steps: usize, interruption: Interruption, version: Vers
             old.take().await;
         }
     }
-    let (mut new, packets) = Peer::connect(&broker, Config::default(), persistent(version)).await;
+    let mut new = Peer::open(&broker, Config::default(), persistent(version));
+    let mut packets = new.take().await;
+    if packets.is_empty() {
+        // It waits for the old connection, which does not answer.
+        fake.pass_ms(60_000);
+        packets = new.next_answers().await;
+    }
     device.answer(&mut new, packets);
     device.finish(&mut new).await;
     assert!(device.has_finished(&["first"]), "{version:?}, after {steps} steps: {device:?}");
@@ -115,17 +121,17 @@ async fn interrupt_after_each_step(interruption: Interruption) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_arrives_once_whenever_the_node_dies() {
     interrupt_after_each_step(Interruption::NodeDies).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_arrives_once_whenever_the_node_stalls() {
     interrupt_after_each_step(Interruption::NodeStalls).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_arrives_once_whenever_the_socket_closes() {
     interrupt_after_each_step(Interruption::SocketCloses).await;
 }

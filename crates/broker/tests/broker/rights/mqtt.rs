@@ -60,19 +60,19 @@ const fn subscribing(queue: &'static str, key: &'static str) -> [Right; 5] {
 /// Returns the first error code that the client gets.
 async fn refusal(act: Act, rights: &[Right]) -> Option<Reason> {
     let (fake, broker) = site().await;
-    give(&fake, rights);
+    let as_app = || Connect { user_name: Some("app".into()), password: Some("pw".into()), ..persistent(Version::V5) };
     let config = || Config { exchange: short("t"), ..Config::default() };
     if matches!(act, Act::Resume | Act::Discard) {
-        let (mut earlier, _) = Peer::connect(&broker, config(), persistent(Version::V5)).await;
+        give(&fake, &subscribing(QOS1, "a.b"));
+        let (mut earlier, _) = Peer::connect(&broker, config(), as_app()).await;
         earlier.ask(&subscribe("a/b", Qos::AtLeastOnce)).await;
         earlier.hang_up().await;
     }
+    give(&fake, rights);
     let connect = Connect {
-        user_name: Some("app".into()),
-        password: Some("pw".into()),
         clean_start: act == Act::Discard,
         will: (act == Act::SetWill).then(|| Will { topic: "a/b".into(), ..Will::default() }),
-        ..persistent(Version::V5)
+        ..as_app()
     };
     let (mut peer, mut answers) = Peer::connect(&broker, config(), connect).await;
     match act {
