@@ -516,7 +516,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-06cefde3
+  name: mq-quorate-scale-down-64ebbca8
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -594,7 +594,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-e654e1d6
+  name: mq-quorate-secrets-1228b57f
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

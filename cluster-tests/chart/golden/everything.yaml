@@ -852,7 +852,7 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-scale-down-c0113c44
+  name: mq-quorate-scale-down-367e9a02
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -934,7 +934,7 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-secrets-3a2deb75
+  name: mq-quorate-secrets-50a68efc
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

@@ -495,7 +495,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-28900fe0
+  name: mq-quorate-scale-down-c253800f
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -573,7 +573,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-e654e1d6
+  name: mq-quorate-secrets-1228b57f
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

@@ -530,7 +530,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-10d90fca
+  name: mq-quorate-scale-down-db2bc2ec
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -619,7 +619,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-e0ef77a3
+  name: mq-quorate-secrets-13aa0b03
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

@@ -544,7 +544,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-06cefde3
+  name: mq-quorate-scale-down-64ebbca8
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -622,7 +622,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-b3f19f4f
+  name: mq-quorate-secrets-1e0cbd23
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800
