@@ -23,7 +23,7 @@ const BACKUP: &str = "backup";
 pub(crate) struct Salvage<'a> {
     broker: &'a Broker,
     data: Files,
-    /// What a salvage on a healthy disk saves, and what it reports as missing.
+    /// The expected results, from a salvage on a healthy disk: the saved contents and the report of missing data.
     contents: String,
     missing: String,
 }

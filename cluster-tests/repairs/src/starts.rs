@@ -30,7 +30,7 @@ const ALL: Range<u64> = FLUSHED.start..LOGGED.end;
 const IDENTITY: &str = "uuid";
 const CONFIRMED: &str = "confirmed";
 
-/// What is wrong with the store.
+/// The kind of damage in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Harm {
     /// Nothing: a read has failed, and works again.

@@ -27,7 +27,7 @@ pub(crate) trait Subject {
     fn run_again(&self, folder: &Path, first: &Outcome) -> Result<()>;
 }
 
-/// What the first run of a cell has led to, apart from its files.
+/// The result of a cell's first run, apart from its files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Outcome {
     pub(crate) has_succeeded: bool,
@@ -58,7 +58,7 @@ struct Sweep<'a> {
     disk: &'a Disk,
     /// The files with which each cell begins.
     files: Files,
-    /// What failed runs have left, and from which a second run was right. Most leave the same files.
+    /// The states after failed runs from which a second run has recovered. Most failed runs leave the same files.
     checked: Vec<(Outcome, Files)>,
     tally: Tally,
 }

@@ -23,7 +23,7 @@ const SIGNALLED: i32 = 128;
 /// Cleared once the command listens for both signals itself.
 static EXITS_AT_ONCE: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| Arc::new(AtomicBool::new(true)));
 
-/// What it means for a command to be stopped.
+/// Whether a stop signal ends a command normally or interrupts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// It runs until it is stopped, so that is a success.

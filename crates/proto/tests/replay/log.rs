@@ -49,7 +49,7 @@ pub(crate) struct Entry {
     /// Only some entries have it.
     #[prost(message, optional, tag = "5")]
     pub(crate) state: Option<State>,
-    /// What this entry and the following ones show, if a scene begins here.
+    /// The description of the scene that begins at this entry, if one does.
     #[prost(string, optional, tag = "6")]
     pub(crate) scene: Option<String>,
 }
