@@ -1,6 +1,6 @@
 """Opens the golden data of each release in each way, and compares what clients find with its ledger.
 
-`make.py` has the histories, and `features.py` describes a ledger. No check may depend on the data format in use.
+`histories.py` has the histories, and `features.py` describes a ledger. No check may depend on the data format in use.
 """
 
 import contextlib
@@ -14,6 +14,7 @@ import pytest
 
 from brokers import HOST, TIMEOUT_S, Broker, quorate, until
 from device import PUBCOMP, PUBREL, Device
+from histories import HISTORIES
 from nodes import DATA, LOAD, Nodes, Vhost, encoded
 
 NAMES = sorted(path.stem for path in DATA.glob("*.json"))
@@ -306,6 +307,12 @@ def golden(name, tmp_path):
     golden = Golden(name, tmp_path)
     with golden.clusters:
         yield golden
+
+
+def test_each_history_has_its_data():
+    assert sorted(HISTORIES) == NAMES
+    backups = {path.stem for path in DATA.glob("*.backup")}
+    assert backups == {name for name, history in HISTORIES.items() if history.has_backup}
 
 
 @pytest.mark.parametrize(("name", "way"), list(cases()))
