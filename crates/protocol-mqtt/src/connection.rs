@@ -146,7 +146,7 @@ impl SingleSession for MqttConnection {
             Packet::Publish(publish) => Demand::Publish {
                 messages: 1,
                 bytes: publish.properties.0.len() + publish.payload.len(),
-                is_confirmed: publish.qos != Qos::AtMostOnce,
+                lets_acks_pass: publish.qos != Qos::AtMostOnce,
             },
             Packet::Ack(ack) if ack.kind != AckKind::PubRel => Demand::Acknowledge,
             Packet::PingReq => Demand::Free,

@@ -107,8 +107,8 @@ impl SingleSession for StompConnection {
         match frame.command {
             Command::Send => {
                 let headers: usize = frame.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
-                let is_confirmed = frame.header("receipt").is_some() || frame.header("transaction").is_some();
-                Demand::Publish { messages: 1, bytes: headers + frame.body.len(), is_confirmed }
+                let lets_acks_pass = frame.header("transaction").is_some();
+                Demand::Publish { messages: 1, bytes: headers + frame.body.len(), lets_acks_pass }
             }
             // A receipt vouches for all earlier frames.
             Command::Ack | Command::Nack

@@ -115,7 +115,7 @@ fn content_bytes(published: &Published) -> usize {
 pub(crate) fn demand(request: &Request) -> Demand {
     match request {
         Request::Publish { entries, .. } => Demand::Publish {
-            is_confirmed: true,
+            lets_acks_pass: true,
             messages: entries.iter().map(|one| one.entry.count()).sum(),
             bytes: entries.iter().map(content_bytes).sum(),
         },

@@ -190,7 +190,7 @@ impl SingleSession for ZeroMqConnection {
     fn demand(event: &Event) -> Demand {
         match event {
             Event::Message(frames) => {
-                Demand::Publish { messages: 1, bytes: frames.iter().map(Bytes::len).sum(), is_confirmed: false }
+                Demand::Publish { messages: 1, bytes: frames.iter().map(Bytes::len).sum(), lets_acks_pass: false }
             }
             _ => Demand::Free,
         }

@@ -24,8 +24,8 @@ pub enum Demand {
         messages: usize,
         /// The size of their bodies and properties.
         bytes: usize,
-        /// Set if the client does not take it for stored before it is told so. Acknowledgements may then overtake it.
-        is_confirmed: bool,
+        /// Set if acknowledgements may overtake it. A confirm is no reason: many clients acknowledge without waiting for it.
+        lets_acks_pass: bool,
     },
     /// It is an empty message that deletes a stored one, so it may pass a block from the allowance.
     Delete,
@@ -37,7 +37,7 @@ pub enum Demand {
     Close,
     /// The same without an answer, so that it also counts if the requests before it are dropped.
     Leave,
-    /// It acknowledges messages, and overtakes all but publishes without a confirm.
+    /// It acknowledges messages, and overtakes all but the publishes that forbid it.
     Acknowledge,
     /// It settles messages, but has to wait for earlier requests.
     Settle,
@@ -111,7 +111,7 @@ impl<T> Gate<T> {
         // An acknowledgement may cover earlier deliveries, so it stays behind earlier settlements too.
         let stops_acks = matches!(
             demand,
-            Demand::Publish { is_confirmed: false, .. } | Demand::Delete | Demand::Acknowledge | Demand::Settle
+            Demand::Publish { lets_acks_pass: false, .. } | Demand::Delete | Demand::Acknowledge | Demand::Settle
         );
         let place = client.unconfirmed.place(stops_acks);
         match demand {

@@ -1,4 +1,4 @@
-//! Keeps acknowledgements behind the held publishes for which the client gets no confirm, on all its sessions.
+//! Keeps acknowledgements behind the held publishes of their client, on all its sessions.
 //!
 //! A worker that publishes a result and then acknowledges its task relies on that order. If the acknowledgement passed and
 //! the result were dropped, both would be gone, and the worker would not know.
@@ -12,7 +12,7 @@ type Numbers = Arc<Mutex<BTreeSet<u64>>>;
 /// Numbers the held requests of one client.
 #[derive(Debug, Default)]
 pub(super) struct Unconfirmed {
-    /// Those of publishes without a confirm, and of settlements.
+    /// Those of publishes that no acknowledgement may overtake, and of settlements.
     held: Option<Numbers>,
     last: u64,
     /// The number of the last acknowledgement that had to wait.

@@ -23,10 +23,9 @@ impl Session {
         let bytes = request.content_bytes();
         let demand = match &request {
             Request::Publish(publish) if !cx.shared.has_own_gate => {
-                // Where publishers have credit, a message without a confirm was sent as at-most-once.
-                let is_confirmed =
-                    publish.confirm_seq.is_some() || publish.transactional || cx.shared.client.uses_credit();
-                Demand::Publish { messages: 1, bytes, is_confirmed }
+                // Where publishers have credit, their messages also wait in the client, so no order can be kept.
+                let lets_acks_pass = publish.transactional || cx.shared.client.uses_credit();
+                Demand::Publish { messages: 1, bytes, lets_acks_pass }
             }
             Request::Settle { .. } if cx.shared.has_own_gate => Demand::Ordered,
             Request::Call(call) if call.is_declaration() => Demand::Declare(1),

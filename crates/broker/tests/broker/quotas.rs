@@ -178,7 +178,7 @@ async fn an_ack_on_another_channel_is_dropped_with_the_unconfirmed_result_before
         }
 
         let left = Client::connect(&broker).await.declare("tasks").await.message_count;
-        assert_eq!(left, u32::from(!has_confirms));
+        assert_eq!(left, 1);
     }
 }
 
