@@ -14,7 +14,7 @@ pub struct DataFormat {
 
 /// The formats to which a command switches the cluster, with the name and description of their feature flags.
 /// Format 2 has none: it begins with the first signing key or policy for senders.
-const FLAGS: [(DataFormat, &str, &str); 3] = [
+const FLAGS: [(DataFormat, &str, &str); 4] = [
     (DataFormat::V3, "data_format_3", "Data format 3, which AMQP 1.0, MQTT, shovels, federation and queue moves need"),
     (
         DataFormat::V4,
@@ -22,6 +22,7 @@ const FLAGS: [(DataFormat, &str, &str); 3] = [
         "Data format 4, which queues need to deliver past lost messages, and to drop them",
     ),
     (DataFormat::V5, "data_format_5", "Data format 5, in which the cluster can hold its next upgrade"),
+    (DataFormat::V6, "data_format_6", "Data format 6, in which queues keep messages that earlier formats drop"),
 ];
 
 impl DataFormat {
@@ -35,11 +36,13 @@ impl DataFormat {
     pub const V4: Self = DataFormat { number: 4, level: 10 };
     /// The format of release 0.5.0.
     pub const V5: Self = DataFormat { number: 5, level: 11 };
+    /// The format of release 0.6.0. It can change until then.
+    pub const V6: Self = DataFormat { number: 6, level: 12 };
 
     /// The newest format that this version reads and writes.
-    pub const LATEST: Self = Self::V5;
+    pub const LATEST: Self = Self::V6;
     /// All formats, the oldest first.
-    pub const ALL: [Self; 5] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5];
+    pub const ALL: [Self; 6] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5, Self::V6];
 
     /// Returns whether data in this format may use the capability.
     #[inline]
@@ -117,6 +120,6 @@ mod tests {
     #[test]
     fn a_format_without_a_flag_comes_with_the_next_one() {
         let flags = DataFormat::ALL.map(DataFormat::flag);
-        assert_eq!(flags, ["data_format_3", "data_format_3", "data_format_3", "data_format_4", "data_format_5"]);
+        assert_eq!(flags, [3, 3, 3, 4, 5, 6].map(|number| format!("data_format_{number}")));
     }
 }

@@ -65,7 +65,7 @@ mod tests {
 
     #[test]
     fn the_levels_of_the_releases_read_their_formats() {
-        for (level, format) in [(1, 1), (7, 2), (9, 3), (10, 4), (11, 5)] {
+        for (level, format) in [(1, 1), (7, 2), (9, 3), (10, 4), (11, 5), (12, 6)] {
             assert_eq!(Level::new(level).format().number(), format);
         }
     }

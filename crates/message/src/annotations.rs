@@ -2,6 +2,7 @@
 
 use amqp_codec::properties::PropertiesEdit;
 use bytes::{Bytes, BytesMut};
+use types::Timestamp;
 
 use crate::{
     Format, Stored,
@@ -9,7 +10,7 @@ use crate::{
     convert::{self, CC_ANNOTATION},
     death::{DEATHS_ANNOTATION, DEATHS_HEADER},
     encoded::{Encoded, HeadEdit},
-    options::DELAY_HEADER,
+    options::{DELAY_HEADER, DELIVERY_TIME_HEADER, annotated_time},
 };
 
 /// The most annotations in one change.
@@ -39,6 +40,11 @@ pub enum InvalidAnnotations {
     /// There are too many, or they make the message's properties too large.
     #[error("a consumer may set at most {COUNT_MAX} annotations at once, and {BYTES_MAX} bytes in all")]
     TooLarge,
+    /// The time of a retry is not a time.
+    #[error(
+        "the annotation '{DELIVERY_TIME_HEADER}' must be a timestamp, or the milliseconds since 1970 as an integer"
+    )]
+    DeliveryTime,
     /// The stored message has no properties that could be changed.
     #[error("the message cannot be annotated")]
     Unreadable,
@@ -63,6 +69,16 @@ impl Annotations {
             return Err(InvalidAnnotations::TooLarge);
         }
         Ok(Annotations(map.freeze()))
+    }
+
+    /// Returns the time at which the consumer wants the message again, if it has given one.
+    ///
+    /// # Errors
+    /// When it has given something else than a time.
+    pub fn delivery_time(&self) -> Result<Option<Timestamp>, InvalidAnnotations> {
+        let [time] = self.items().lookup([DELIVERY_TIME_HEADER]).map_err(|_| InvalidAnnotations::Unreadable)?;
+        let time = time.filter(|time| *time != Value::Null);
+        time.map(|time| annotated_time(time).ok_or(InvalidAnnotations::DeliveryTime)).transpose()
     }
 
     fn items(&self) -> Items<'_> {

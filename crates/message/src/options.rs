@@ -20,7 +20,7 @@ const SECOND_FLAGS: u8 = 0x10;
 
 /// The header or annotation that asks exchanges of the type `x-delayed-message` for a delay.
 pub(crate) const DELAY_HEADER: &str = "x-delay";
-const DELIVERY_TIME_HEADER: &str = "x-opt-delivery-time";
+pub(crate) const DELIVERY_TIME_HEADER: &str = "x-opt-delivery-time";
 const HEADERS: [&[u8]; 5] = [b"CC", b"BCC", DELIVERY_TIME_HEADER.as_bytes(), DELAY_HEADER.as_bytes(), GROUP_HEADER];
 pub(crate) const GROUP_HEADER: &[u8] = b"JMSXGroupID";
 
@@ -104,10 +104,7 @@ impl Options {
         Some(Options {
             ttl_ms: ttl.as_integer::<u32>().map(u64::from),
             priority: priority.as_integer().or_else(|| Format::Amqp10.default_priority()),
-            delivery_time: delivery_time.and_then(|time| match time {
-                Value::Timestamp(ms) => u64::try_from(ms).ok().map(Timestamp),
-                other => other.as_integer().map(Timestamp),
-            }),
+            delivery_time: delivery_time.and_then(annotated_time),
             delay_ms: delay.and_then(|delay| delay_ms(&convert::scalar(message, delay)?)),
             more_keys: keys.filter_map(|key| message.short_str(key.ok()?)).map(|key| key.bytes()).collect(),
             has_bcc: false,
@@ -167,6 +164,14 @@ pub(crate) fn delay_ms(delay: &FieldValue) -> Option<u32> {
 /// Returns an integer of 32 bits if the number fits one, and else one of 64.
 pub(crate) fn narrowed(number: i64) -> FieldValue {
     i32::try_from(number).map_or(FieldValue::I64(number), FieldValue::I32)
+}
+
+/// Reads a time of AMQP 1.0: a timestamp, or an integer that counts milliseconds.
+pub(crate) fn annotated_time(time: Value<'_>) -> Option<Timestamp> {
+    match time {
+        Value::Timestamp(ms) => u64::try_from(ms).ok().map(Timestamp),
+        other => other.as_integer().map(Timestamp),
+    }
 }
 
 /// An integer counts milliseconds, and a timestamp of AMQP 0-9-1 seconds.

@@ -254,7 +254,7 @@ fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
     let cases = [
         (hold, "data_format_3", 3),
         (hold, "data_format_4", 4),
-        (hold, "all", 5),
+        (hold, "all", 6),
         ("--senders-record=false", "named_stream_state", 3),
     ];
     for (setting, flag, format) in cases {
@@ -299,17 +299,17 @@ fn one_node_holds_the_upgrade_until_it_is_finished_and_a_stored_hold_outlasts_a_
     assert!(!is_done && said.contains("QUORATE_CLUSTER_HOLD_UPGRADE=true"), "{said}");
 
     let (is_done, said) = upgrade("finish");
-    assert!(is_done && said.contains("data format 5"), "{said}");
-    wait(|| cluster.api(0, "GET /metrics"), |metrics| metrics.contains("\nquorate_storage_data_format 5\n"));
+    assert!(is_done && said.contains("data format 6"), "{said}");
+    wait(|| cluster.api(0, "GET /metrics"), |metrics| metrics.contains("\nquorate_storage_data_format 6\n"));
     assert!(upgrade("hold").0);
 
     drop((holder, other));
     let _nodes = [cluster.start(0), cluster.start(1)];
     (0..2).for_each(|node| cluster.wait_until_ready(node));
     let (_, said) = upgrade("status");
-    assert!(said.ends_with("data format 5, upgrade held by `quorate ctl upgrade hold`\n"), "{said}");
+    assert!(said.ends_with("data format 6, upgrade held by `quorate ctl upgrade hold`\n"), "{said}");
     let (_, said) = upgrade("finish");
-    assert!(said.ends_with("data format 5, upgrade finished\n"), "{said}");
+    assert!(said.ends_with("data format 6, upgrade finished\n"), "{said}");
     let (_, rows) = cluster.ctl(1, &["--format", "csv", "upgrade", "status"]);
-    assert!(rows.trim_end().ends_with(",5,finished"), "{rows}");
+    assert!(rows.trim_end().ends_with(",6,finished"), "{rows}");
 }

@@ -169,8 +169,8 @@ fn command_to_wire(command: &Command) -> wire::Command {
             W::Locate(wire::Locate { queue, number, first, last })
         }
         Command::EnqueueOnce(enqueue, provenance) => W::EnqueueOnce(once_to_wire(enqueue, provenance)),
-        &Command::Replace { queue: QueueId(queue), number, seq, slot, added_bytes } => {
-            W::Replace(wire::Replace { queue, number, seq, slot, added_bytes })
+        &Command::Replace { queue: QueueId(queue), number, seq, slot, added_bytes, retry_at } => {
+            W::Replace(wire::Replace { queue, number, seq, slot, added_bytes, retry_at: retry_at.map(|at| at.0) })
         }
     };
     wire::Command { command: Some(command) }
@@ -203,7 +203,7 @@ fn once_to_wire(enqueue: &Enqueue, Provenance { source, tenant, positions }: &Pr
 }
 
 fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
-    let EnqueueOptions { ttl_ms, priority, delay, key, is_qos0 } = run.options;
+    let EnqueueOptions { ttl_ms, priority, delay, key, is_qos0, needs_room } = run.options;
     let [key_high, key_low] = key.map_or([0, 0], DeduplicationKey::halves);
     let (delay_ms, not_before) = match delay {
         Delay::None => (None, None),
@@ -221,6 +221,7 @@ fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
         key_high,
         key_low,
         is_qos0,
+        needs_room,
     }
 }
 
@@ -344,8 +345,8 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
 }
 
 fn replace_from_wire(wire: &wire::Replace) -> Command {
-    let wire::Replace { queue, number, seq, slot, added_bytes } = *wire;
-    Command::Replace { queue: QueueId(queue), number, seq, slot, added_bytes }
+    let wire::Replace { queue, number, seq, slot, added_bytes, retry_at } = *wire;
+    Command::Replace { queue: QueueId(queue), number, seq, slot, added_bytes, retry_at: retry_at.map(Timestamp) }
 }
 
 /// Most messages of one chunk, over all its commands. A chunk comes from one read of a socket, so it has far fewer.
@@ -420,7 +421,8 @@ fn run_from_wire(run: wire::EnqueueRun) -> Result<EnqueueRun, DecodeError> {
         (Some(_), Some(_)) => return Err(DecodeError::new("delay")),
     };
     let key = DeduplicationKey::from_halves([run.key_high, run.key_low]);
-    let options = EnqueueOptions { ttl_ms: run.ttl_ms, priority, delay, key, is_qos0: run.is_qos0 };
+    let options =
+        EnqueueOptions { ttl_ms: run.ttl_ms, priority, delay, key, is_qos0: run.is_qos0, needs_room: run.needs_room };
     Ok(EnqueueRun { queue: QueueId(run.queue), first_slot: run.first_slot, count: run.count, options })
 }
 

@@ -310,7 +310,7 @@ fn commands_for_links_are_written_and_read_as_ever() {
     let commands = vec![
         Command::StopDeliveries { queue, number, keep_up_to: u64::MAX },
         Command::PeekHeld { queue, number, seq: 7 },
-        Command::Replace { queue, number, seq: 7, slot: 1, added_bytes: 0 },
+        Command::Replace { queue, number, seq: 7, slot: 1, added_bytes: 0, retry_at: None },
     ];
     let written = Chunk { seq: 4, slots: 2, commands, ..Chunk::default() };
     let kept = golden("format-3-links.bin", &[chunk::encode_with_target_sets(&written)]);
@@ -537,10 +537,26 @@ fn the_commands_for_reserves_and_queue_types_stay_readable() {
 
 #[test]
 fn the_growth_of_an_annotated_message_stays_readable() {
-    let commands = vec![Command::Replace { queue: QueueId(1), number: 2, seq: 3, slot: 0, added_bytes: 400 }];
+    let commands =
+        vec![Command::Replace { queue: QueueId(1), number: 2, seq: 3, slot: 0, added_bytes: 400, retry_at: None }];
     let written = Chunk { commands, slots: 1, ..Chunk::default() };
     let kept = golden("format-4-annotations.bin", &[chunk::encode(&written)]);
     assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
+}
+
+#[test]
+fn the_time_of_a_retry_and_a_message_that_needs_room_stay_readable() {
+    let (queue, options) = (QueueId(1), EnqueueOptions { needs_room: true, ..EnqueueOptions::default() });
+    let runs = vec![EnqueueRun { queue, first_slot: 0, count: 1, options }];
+    let commands = vec![
+        Command::AdoptFormat(DataFormat::V6),
+        Command::CreateQueue { queue, config: QueueConfig::default() },
+        Command::Enqueue(Enqueue { sizes: vec![7], runs, ..Enqueue::default() }),
+        Command::Get { queue, no_ack: false },
+        Command::Replace { queue, number: 0, seq: 1, slot: 1, added_bytes: 0, retry_at: Some(Timestamp(5000)) },
+    ];
+    let machine = golden_entry("format-6-retries.bin", Chunk { commands, slots: 2, ..Chunk::default() });
+    assert_eq!(machine.stats(queue).map(|stats| stats.unacked), Some(1));
 }
 
 /// Compares a chunk, and the state that it gives a new machine, with a golden file. Returns that machine.

@@ -241,6 +241,8 @@ pub enum Command {
         slot: u32,
         /// By how much the message's size grows, for a quota that counts its properties. From data format 4 on.
         added_bytes: u32,
+        /// When the message is due if it is returned, instead of the queue's retry delay. From data format 6 on.
+        retry_at: Option<Timestamp>,
     },
     /// Finds the positions of messages that a consumer holds; changes nothing. A message keeps its position while it is
     /// in the queue, and no other message of the queue ever gets it. Reply: `Positions`.
@@ -472,6 +474,8 @@ pub struct EnqueueOptions {
     pub key: Option<DeduplicationKey>,
     /// Set for a message that was published at MQTT's QoS 0, outside of a transaction. See [`Offline`](crate::Offline).
     pub is_qos0: bool,
+    /// Set if a full queue refuses the message even with [`Overflow::DropHead`](crate::Overflow). From data format 6 on.
+    pub needs_room: bool,
 }
 
 /// A hash of 128 bits that is equal for a message and its duplicates.

@@ -126,8 +126,8 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             lease::apply(machine, (queue, scope.consumer(number)), ms, evicts, holder, out)
         }
         Command::Move(step) => moves::apply(machine, scope, step, out).unwrap_or_else(Reply::Refused),
-        Command::Replace { queue, number, seq, slot, added_bytes } => {
-            let record = replace::Record { slot: *slot, added_bytes: *added_bytes };
+        Command::Replace { queue, number, seq, slot, added_bytes, retry_at } => {
+            let record = replace::Record { slot: *slot, added_bytes: *added_bytes, retry_at: *retry_at };
             replace::apply(machine, scope, (*queue, *number), *seq, record, out)
         }
         Command::Withhold { queue, number, ranges } => {

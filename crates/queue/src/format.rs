@@ -5,14 +5,15 @@ use capabilities::{Capability, DataFormat};
 use crate::{Command, Machine, Outcome, Reply};
 
 /// The formats that change anything for a group, the latest first, each with the command that switches to it.
-const SWITCHES: [(DataFormat, Command); 3] = [
+const SWITCHES: [(DataFormat, Command); 4] = [
+    (DataFormat::V6, Command::AdoptFormat(DataFormat::V6)),
     (DataFormat::V5, Command::AdoptFormat(DataFormat::V5)),
     (DataFormat::V4, Command::AdoptFormat4),
     (DataFormat::V3, Command::AdoptStreamFormat),
 ];
 
 /// The latest format that changes anything for a group.
-pub const GROUP_FORMAT_LATEST: DataFormat = DataFormat::V5;
+pub const GROUP_FORMAT_LATEST: DataFormat = DataFormat::V6;
 
 /// Returns the command with which a group follows a cluster of that format; `None` if it needs none.
 pub fn switch_command(group: DataFormat, cluster: DataFormat) -> Option<Command> {
@@ -104,7 +105,8 @@ mod tests {
     fn a_group_follows_each_format_of_the_cluster_with_at_most_one_command() {
         let commands = DataFormat::ALL.map(|cluster| Machine::new().command_to_follow(cluster));
         let (three, four) = (Some(Command::AdoptStreamFormat), Some(Command::AdoptFormat4));
-        assert_eq!(commands, [None, None, three, four, Some(Command::AdoptFormat(DataFormat::V5))]);
+        let [five, six] = [DataFormat::V5, DataFormat::V6].map(|format| Some(Command::AdoptFormat(format)));
+        assert_eq!(commands, [None, None, three, four, five, six]);
         for cluster in DataFormat::ALL {
             assert_eq!(Machine::in_format(cluster).command_to_follow(cluster), None, "format {cluster}");
         }
@@ -125,6 +127,8 @@ mod tests {
             (Command::AdoptStreamFormat, DataFormat::V4),
             (Command::AdoptFormat(DataFormat::V5), DataFormat::V5),
             (Command::AdoptFormat4, DataFormat::V5),
+            (Command::AdoptFormat(DataFormat::V6), DataFormat::V6),
+            (Command::AdoptFormat(DataFormat::V5), DataFormat::V6),
         ] {
             machine.switch(&command, &mut Outcome::default());
             assert_eq!(Machine::restore(machine.snapshot()).unwrap().format, format);

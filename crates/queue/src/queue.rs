@@ -21,7 +21,7 @@ mod serve;
 mod settle;
 
 pub(crate) use catch_up::Fate;
-pub(crate) use delayed::TAIL;
+pub(crate) use delayed::{HeldDelay, TAIL};
 pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
 pub use find::Place;
 pub(crate) use prepared::{Lock, LockKey};
@@ -81,9 +81,9 @@ pub(crate) struct Queue {
     pub(crate) declined: Option<Box<declined::Declined>>,
     /// `None` without groups and selectors. With it, `lanes` only has the messages that wait for their labels.
     pub(crate) index: Option<Box<DeliveryIndex>>,
-    /// The held messages that were delayed, by position: when each is due, and whether it was never ready.
+    /// The held messages that have to wait if they come back, by position.
     #[expect(clippy::box_collection, reason = "most queues have none, and their size counts")]
-    pub(crate) taken_early: Option<Box<BTreeMap<u64, (Timestamp, bool)>>>,
+    pub(crate) held_delays: Option<Box<BTreeMap<u64, HeldDelay>>>,
     pub(crate) arrivals: arrivals::Arrivals,
     /// The consumers, with the messages that they hold.
     pub(crate) consumers: Consumers,
@@ -186,6 +186,13 @@ pub(crate) struct Work<'a> {
     pub(crate) garbage: &'a mut crate::Garbage,
 }
 
+impl Work<'_> {
+    /// Returns when a new delay or consumer timeout starts.
+    pub(crate) fn wait_start(&self) -> Timestamp {
+        if self.format.has(Capability::PatientDelays) { self.latest } else { self.now }
+    }
+}
+
 impl Queue {
     /// Creates a queue without messages. Its time to expire starts now.
     pub(crate) fn new(config: QueueConfig, now: Timestamp) -> Self {
@@ -203,7 +210,7 @@ impl Queue {
             keys: None,
             declined: None,
             index: None,
-            taken_early: None,
+            held_delays: None,
             arrivals: arrivals::Arrivals::default(),
             consumers: Consumers::default(),
             counters: Counters::default(),

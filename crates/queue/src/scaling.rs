@@ -27,7 +27,11 @@ struct Group {
 
 impl Group {
     fn new(config: QueueConfig) -> Self {
-        let mut group = Group { machine: Machine::new(), now: 1_800_000_000_000 };
+        Group::of(Machine::latest(), config)
+    }
+
+    fn of(machine: Machine, config: QueueConfig) -> Self {
+        let mut group = Group { machine, now: 1_800_000_000_000 };
         group.apply(0, vec![Command::CreateQueue { queue: QUEUE, config }], 0);
         group
     }
@@ -106,8 +110,9 @@ fn everything() -> Vec<SeqRange> {
     vec![SeqRange { first: 0, last: u64::MAX }]
 }
 
+/// Returns a stream of data format 2. Later ones have their own machine.
 fn stream() -> Group {
-    Group::new(QueueConfig::of_stream(Retention { age_ms: None, bytes: None, segment_bytes: 1 << 20 }))
+    Group::of(Machine::new(), QueueConfig::of_stream(Retention { age_ms: None, bytes: None, segment_bytes: 1 << 20 }))
 }
 
 /// Runs the job at both sizes, and compares steps and memory.

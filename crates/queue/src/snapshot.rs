@@ -55,7 +55,7 @@
 //! excluded = tag 40 | list of node, serial and number (4), then the messages that these consumers do not get
 //! declined = tag 41 | message
 //! arrivals = tag 43 | first time | list of position and time (4)
-//! early    = tag 44 | position | due | 1 or 0: it was never ready (4)
+//! early    = tag 44 | position | due | 1 or 0: it was never ready (4), or 2: its consumer has asked for that time (6)
 //! index    = tag 45 | epoch | round | version | next turn (4), then its
 //! column   = tag 46 | length | definition | number | scanned to | consumers | end | salt
 //! selector = tag 47 | order | node | serial | number | priority, zigzag | turn | 1 or 0 | column | list of match keys
@@ -78,7 +78,7 @@
 //!                  + 512 for each counted return (5) | expiry (2)
 //! expiry   = time + 1, or 0 for never
 //! ```
-//! A (4) or (5) marks what came with that data format.
+//! A (4), (5) or (6) marks what came with that data format.
 //! A (2) marks what version 2 has added; version 1 is still read. Version 3 is that of a group that has adopted data
 //! format 3. The segments of its [stream machine](stream::Machine::snapshot) follow those that the header counts first.
 //!

@@ -76,7 +76,8 @@ fn delayed_messages_go_to_the_tail() {
 fn the_time_to_live_of_a_delayed_message_starts_when_it_is_due() {
     let mut group = Group::with(QueueConfig { message_ttl_ms: Some(80), ..QueueConfig::default() });
     group.run(wishing(&[after(100), EnqueueOptions { ttl_ms: Some(50), ..after(100) }]));
-    group.wait(149);
+    group.wait(100);
+    group.wait(49);
     assert_eq!(group.ready(QUEUE), 2);
     group.wait(1);
     assert_eq!(group.ready(QUEUE), 1);
@@ -188,4 +189,25 @@ fn a_million_delayed_messages_are_no_burden() {
     let (_, out) = group.act(attach(1, prefetch(9)));
     let due: Vec<&Delivered> = out.deliveries[0].messages.iter().collect();
     assert_eq!((due.len(), group.ready(QUEUE)), (9, 991));
+}
+
+#[test]
+fn the_time_that_a_consumer_gives_replaces_the_retry_delay_once() {
+    for (asked_ms, waits_ms) in [(0, 0), (50, 50), (5000, 5000)] {
+        let mut group = Group::with(retry(RetryKind::All));
+        group.publish(1);
+        group.run(attach(1, prefetch(1)));
+        let retry_at = Some(Timestamp(group.now + asked_ms));
+        let replace = Command::Replace { queue: QUEUE, number: 1, seq: 1, slot: 0, added_bytes: 0, retry_at };
+        group.entry(&[queue::Chunk { slots: 1, ..chunk(me(), vec![replace]) }]);
+        group.machine = queue::Machine::restore(group.machine.snapshot()).unwrap();
+        let (_, mut out) = group.act(give_back(1, 1, 1, true));
+        if waits_ms > 0 {
+            assert_eq!((slots(&out), slots(&group.wait(waits_ms - 1))), (vec![], vec![]));
+            out = group.wait(1);
+        }
+        assert_eq!(out.deliveries[0].messages[0].delivery_count, 1);
+        group.run(give_back(1, 2, 2, false));
+        assert_eq!((slots(&group.wait(99)).len(), slots(&group.wait(1)).len()), (0, 1));
+    }
 }

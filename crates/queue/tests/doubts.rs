@@ -2,7 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use capabilities::DataFormat;
-use queue::{Command, DeadLetterStrategy, Delay, Machine, Offline, QueueConfig, Refusal, Reply};
+use queue::{
+    Command, ConsumerOptions, DeadLetterStrategy, Delay, DelayedRetry, Machine, Offline, QueueConfig, Refusal, Reply,
+};
 use types::Timestamp;
 
 #[path = "support/group.rs"]
@@ -98,6 +100,57 @@ fn lifetimes_begin_by_the_later_of_two_clocks() {
     group.publish(1);
     group.wait(100);
     assert_eq!(group.machine.stats(QUEUE).unwrap().expired, 2, "the doubt was only of that entry");
+}
+
+fn doubt(group: &Group) -> Command {
+    Command::DoubtClock { latest: Timestamp(group.now + HOUR) }
+}
+
+fn delayed(delay: Delay) -> Command {
+    let Command::Enqueue(mut enqueue) = publish(&[QUEUE], 1) else { unreachable!() };
+    enqueue.runs[0].options.delay = delay;
+    Command::Enqueue(enqueue)
+}
+
+#[test]
+fn a_delayed_message_gets_its_whole_time_to_live_however_the_clock_jumps() {
+    for (is_due_in_doubt, is_absolute) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut group = Group::with(QueueConfig { message_ttl_ms: Some(1000), ..QueueConfig::default() });
+        group.run(delayed(if is_absolute { Delay::Until(Timestamp(group.now + 100)) } else { Delay::For(100) }));
+        if is_due_in_doubt {
+            group.now += 100;
+            group.batch(me(), vec![doubt(&group), Command::Tick]);
+        }
+        group.wait(HOUR);
+        group.wait(999);
+        assert_eq!(group.ready(QUEUE), 1);
+        group.wait(1);
+        assert_eq!(group.machine.stats(QUEUE).unwrap().expired, 1);
+    }
+}
+
+#[test]
+fn a_delay_and_a_delayed_retry_begin_by_the_later_of_two_clocks() {
+    let delayed_retry = Some(DelayedRetry { min_ms: 100, ..DelayedRetry::default() });
+    let mut group = Group::with(QueueConfig { delayed_retry, ..QueueConfig::default() });
+    group.publish(1);
+    group.run(attach(1, prefetch(1)));
+    group.batch(me(), vec![doubt(&group), Command::CloseSession, delayed(Delay::For(100))]);
+    group.wait(HOUR + 99);
+    assert_eq!(group.ready(QUEUE), 0);
+    group.wait(1);
+    assert_eq!(group.ready(QUEUE), 2);
+}
+
+#[test]
+fn a_consumer_timeout_begins_by_the_later_of_two_clocks() {
+    let mut group = Group::new();
+    group.run(attach(1, ConsumerOptions { timeout_ms: Some(100), ..prefetch(2) }));
+    group.batch(me(), vec![doubt(&group), publish(&[QUEUE], 1)]);
+    group.publish(1);
+    restart(&mut group);
+    assert_eq!(group.wait(HOUR + 99).cancelled, []);
+    assert_eq!(group.wait(1).cancelled.len(), 1);
 }
 
 #[test]

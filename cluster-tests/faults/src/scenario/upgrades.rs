@@ -50,7 +50,7 @@ pub(super) const FROM_FIRST: Scenario =
     restarted("S33-first", "an upgrade from the first release, and restarts", Release::First);
 
 /// The data format of the tested version.
-pub(crate) const DATA_FORMAT: u64 = 5;
+pub(crate) const DATA_FORMAT: u64 = 6;
 /// The first format in which the cluster stores a hold. Before it, the settings of a node have it.
 const STORED_HOLD_FORMAT: u64 = 5;
 /// How long the nodes may take to switch the format.
@@ -69,7 +69,7 @@ const fn restarted(id: &'static str, title: &'static str, release: Release) -> S
 }
 
 /// Upgrades all nodes while the upgrade is held, and downgrades them all. A second round is finished through the API.
-/// After that, the release must refuse a node's data if that has a newer format, and otherwise run on it.
+/// After that, the release must refuse a node's data.
 fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
     // Only the last release is built optimised, so only this scenario has a bound.
     let bound = Some(bounds::HAND_OVER);
@@ -90,10 +90,6 @@ fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
     upgrade.wait_for_hold(stage, second)?;
     stage.world.api(1).finish_upgrade().context("cannot finish the upgrade")?;
     upgrade.wait_for_switch(stage)?;
-    if upgrade.old_format == DATA_FORMAT {
-        upgrade.restart(stage, 2, Version::Old, bound)?;
-        return upgrade.finish(stage);
-    }
     stage.fault("node2 is refused by the old version, and gets the new one".to_owned(), bound, |stage| {
         upgrade.disturb(2);
         stage.world.stop(2)?;

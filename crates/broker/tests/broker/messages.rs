@@ -2,10 +2,11 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use amqp_codec::methods::queue::{Declare, DeclareOk};
 use broker::{Broker, ClientError, Moved, Settlement};
 use queue::Command;
 use replication::Metadata;
-use types::QueueId;
+use types::{FieldTable, FieldValue, QueueId};
 
 use crate::{
     client::{Client, short},
@@ -61,6 +62,26 @@ async fn before_data_format_4_a_move_whose_answers_are_lost_loses_no_message() {
         let (moved, ()) = tokio::join!(moving, meddle(&fake, &mut client, is_meant, do_it));
         assert_eq!(moved, Ok(Moved { messages: 0, stopped: Some(ClientError::Unavailable) }));
         assert_eq!((bodies(&broker, source).await.len(), bodies(&broker, target).await.len()), (from, to));
+    }
+}
+
+#[tokio::test]
+async fn a_move_stops_at_a_full_queue_that_drops_its_head() {
+    // A queue in memory takes no part in an atomic commit.
+    for durable in [true, false] {
+        let (fake, broker) = Fake::start();
+        let mut client = Client::connect(&broker).await;
+        let [source, _] = queues(&fake, &mut client, &["a", "b", "c", "d"]).await;
+        let arguments = FieldTable(vec![(short("x-max-length"), FieldValue::I32(3))]);
+        client.send(1, Declare { queue: short("small"), durable, arguments, ..Default::default() });
+        client.expect::<DeclareOk>().await;
+        client.publish("", "small", "old");
+        client.heard_so_far().await;
+        let target = Metadata::read(&*fake).queue(b"/", b"small").unwrap().id;
+        let moved = broker.move_messages(source, target, None).await;
+        assert_eq!(moved, Ok(Moved { messages: 2, stopped: Some(ClientError::Rejected) }));
+        assert_eq!(bodies(&broker, target).await, [&b"old"[..], b"a", b"b"]);
+        assert_eq!(bodies(&broker, source).await, [b"c", b"d"]);
     }
 }
 

@@ -386,7 +386,7 @@ async fn tools_learn_what_they_ask_first() {
         // Only a node's own start switches the data format by itself.
         let is_format = matches!(
             flag["name"].as_str(),
-            Some("data_format_3" | "named_stream_state" | "data_format_4" | "data_format_5")
+            Some("data_format_3" | "named_stream_state" | "data_format_4" | "data_format_5" | "data_format_6")
         );
         assert_eq!(flag["state"], if is_format { "disabled" } else { "enabled" }, "{flag}");
         let route = format!("PUT /api/feature-flags/{}/enable", flag["name"].as_str().unwrap());

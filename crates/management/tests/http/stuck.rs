@@ -240,7 +240,7 @@ async fn a_return_needs_the_right_to_publish_and_is_audited() {
 async fn a_dead_letter_that_is_moved_to_the_start_of_its_way_is_no_cycle() {
     let site = Site::start().await;
     site.declare_origin("second", json!({"x-max-length": 0})).await;
-    let arguments = json!({"x-max-length": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "second"});
+    let arguments = json!({"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "second"});
     declare(&site.server, "first", arguments).await;
     site.publish("first", "m", json!({})).await;
     site.wait_for_dead_letters(1).await;

@@ -32,7 +32,8 @@ impl Consumer {
         while times.marks.get(1).is_some_and(|(seq, _)| *seq <= oldest) {
             times.marks.pop_front();
         }
-        if times.marks.back().is_none_or(|(_, at)| *at != now) {
+        // The last mark may be by a later clock. It then stands for these messages too.
+        if times.marks.back().is_none_or(|(_, at)| *at < now) {
             times.marks.push_back((self.held.next_seq(), now));
         }
         now.plus_ms(timeout_ms.max(1))

@@ -182,7 +182,7 @@ impl Queue {
             } else {
                 self.unacked -= 1;
                 self.unacked_bytes -= u64::from(message.size);
-                self.end_early_take(message.position);
+                self.take_held_delay(message.position);
                 self.forget_labels(message.position);
                 work.releaser.remove(Reference::of_message(&message));
             }

@@ -111,7 +111,7 @@ impl Queue {
     pub(super) fn serve_declined(&mut self, work: &mut Work<'_>) {
         while let Some((excluded, key)) = self.next_declined() {
             let slot = self.consumers.find(&key).expect("the consumer is in a ring");
-            self.due_at = self.due_at.min(self.consumers.mark_time(slot, work.now));
+            self.due_at = self.due_at.min(self.consumers.mark_time(slot, work.wait_start()));
             let consumer = self.consumers.get(slot);
             let (first_seq, is_held) = (consumer.held.next_seq(), !consumer.options.no_ack);
             let capacity = consumer.capacity();

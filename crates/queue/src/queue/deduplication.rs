@@ -91,7 +91,8 @@ impl Queue {
         }
     }
 
-    /// Remembers the key of a message that the queue has taken.
+    /// Remembers the key of a message that the queue has taken. While clocks disagree, its age counts from the earlier one,
+    /// because a key that lasts too long drops messages.
     pub(super) fn add_key(&mut self, key: DeduplicationKey, message: MessageRef, now: Timestamp) {
         let keys = self.keys.get_or_insert_default();
         let Some(Deduplication::Window { keys_max, .. }) = self.config.deduplication else {

@@ -1,6 +1,7 @@
 //! Messages that may not be delivered yet: published with a delay, returned and to be tried again later, or
 //! [withheld](super::lost), which is a return without a due time.
 
+use capabilities::Capability;
 use types::Timestamp;
 
 use super::{Queue, Work, death::bury};
@@ -24,6 +25,15 @@ pub(crate) struct Delayed {
     parked: Rows<COLUMNS>,
     next_arrival: u64,
     bytes: u64,
+}
+
+/// Why a held message has to wait if it comes back.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum HeldDelay {
+    /// An operator has taken it during its delay. `is_new` is set if it was never ready.
+    Unfinished { due: Timestamp, is_new: bool },
+    /// Its consumer has asked for this time.
+    Retry(Timestamp),
 }
 
 /// The position of a delayed message that was never ready: it will go to the tail. Its `expires_at` has its time to
@@ -153,15 +163,27 @@ impl DelayedRetry {
 /// When a returned message may be delivered again; `None` if it need not wait. It waits no longer than it lives.
 pub(super) fn retry_at(
     retry: Option<DelayedRetry>,
+    asked: Option<Timestamp>,
     message: &Taken,
     failed: bool,
-    now: Timestamp,
+    work: &Work<'_>,
 ) -> Option<Timestamp> {
+    if let Some(due) = asked {
+        // A message that is never due counts as withheld.
+        return (due > work.now).then(|| due.min(message.expires_at).min(Timestamp(NEVER.0 - 1)));
+    }
     let delay_ms = retry?.delay_ms(failed, message.delivery_count);
-    (delay_ms > 0).then(|| now.plus_ms(delay_ms).min(message.expires_at))
+    (delay_ms > 0).then(|| work.wait_start().plus_ms(delay_ms).min(message.expires_at))
 }
 
 impl Queue {
+    /// Removes the delay of a message that is not held any more.
+    pub(super) fn take_held_delay(&mut self, position: u64) -> Option<HeldDelay> {
+        let delay = self.held_delays.as_mut()?.remove(&position);
+        self.held_delays.take_if(|delays| delays.is_empty());
+        delay
+    }
+
     /// Adds published messages that may not be delivered before `due`.
     pub(super) fn park(&mut self, piece: &Piece<'_>, due: Timestamp, ttl_ms: Option<u64>) {
         self.counters.enqueued += u64::from(piece.count);
@@ -194,18 +216,19 @@ impl Queue {
         }
     }
 
-    /// Adds a message to the tail whose delay is over. Its time to live starts at `due`.
+    /// Adds a message to the tail whose delay is over. Its time to live starts now, or at `due` before data format 6.
     fn arrive(&mut self, message: &Taken, due: Timestamp, work: &mut Work<'_>) {
         let own_ttl_ms = Some(message.expires_at).filter(|ttl| *ttl != NEVER).map(|ttl| ttl.0);
         let ttl_ms = self.ttl_ms(own_ttl_ms);
         self.note_arrival(work);
+        let start = if work.format.has(Capability::PatientDelays) { self.start_life(ttl_ms, work) } else { due };
         let piece = Piece {
             index: message.index,
             first_slot: message.slot,
             count: 1,
             sizes: Sizes::Uniform(message.size),
             position: 0,
-            expires_at: ttl_ms.map_or(NEVER, |ttl_ms| due.plus_ms(ttl_ms)),
+            expires_at: ttl_ms.map_or(NEVER, |ttl_ms| start.plus_ms(ttl_ms)),
             priority: message.priority,
         };
         if ttl_ms == Some(0) {

@@ -1,7 +1,7 @@
 //! How published messages come into a queue.
 
 use capabilities::Capability;
-use types::MessageRef;
+use types::{MessageRef, Timestamp};
 
 use super::{Queue, Work};
 use crate::{
@@ -96,18 +96,13 @@ impl Queue {
         }
         let ttl_ms = self.ttl_ms(options.ttl_ms);
         self.note_arrival(work);
-        // A time to live of zero needs no clock.
-        let start = if ttl_ms.is_some_and(|ttl_ms| ttl_ms > 0) { work.latest } else { work.now };
-        if start > work.now {
-            // The queue must not end before the message only because of its later start.
-            self.touch(start.max(self.used_at));
-        }
+        let start = self.start_life(ttl_ms, work);
         let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| start.plus_ms(ttl_ms));
         let priority = self.priority_of(options.priority, work);
         let pieces = pieces.map(|piece| Piece { expires_at, priority, ..piece });
         if options.delay.due(work.now) > work.now {
             // The time to live begins when the delay ends.
-            let due = options.delay.due(start);
+            let due = options.delay.due(start.max(work.wait_start()));
             pieces.for_each(|piece| self.park(&piece, due, options.ttl_ms));
             return;
         }
@@ -126,7 +121,7 @@ impl Queue {
         }
         for piece in pieces {
             if is_limited
-                && self.config.overflow != Overflow::DropHead
+                && (self.config.overflow != Overflow::DropHead || options.needs_room)
                 && let Admission::Checked(rejected) = admission
             {
                 self.admit(&piece, work, rejected);
@@ -135,6 +130,17 @@ impl Queue {
                 self.append(piece);
             }
         }
+    }
+
+    /// Returns when the time to live of a message starts that becomes ready now.
+    pub(super) fn start_life(&mut self, ttl_ms: Option<u64>, work: &Work<'_>) -> Timestamp {
+        // A time to live of zero needs no clock.
+        let start = if ttl_ms.is_some_and(|ttl_ms| ttl_ms > 0) { work.latest } else { work.now };
+        if start > work.now {
+            // The queue must not end before the message only because of its later start.
+            self.touch(start.max(self.used_at));
+        }
+        start
     }
 
     /// Returns the priority of a new message. Some clients send 0 where others send nothing, so a classic queue keeps those in

@@ -2,7 +2,7 @@
 
 use types::{MessageRef, SessionId, Timestamp};
 
-use super::{Queue, Work};
+use super::{HeldDelay, Queue, Work};
 use crate::{PEEKED_MAX, Peeked, Reply, held::Taken, lanes::Lanes};
 
 /// The size of the bodies at which a page ends. Unit: bytes.
@@ -71,14 +71,7 @@ impl Queue {
             message.position = self.next_position;
             self.next_position += 1;
         }
-        self.taken_early.get_or_insert_default().insert(message.position, (due, is_new));
+        self.held_delays.get_or_insert_default().insert(message.position, HeldDelay::Unfinished { due, is_new });
         Some(message)
-    }
-
-    /// Returns when a held message is due, and whether it was never ready, if it was taken from the delayed ones.
-    pub(super) fn end_early_take(&mut self, position: u64) -> Option<(Timestamp, bool)> {
-        let delay = self.taken_early.as_mut()?.remove(&position);
-        self.taken_early.take_if(|taken| taken.is_empty());
-        delay
     }
 }

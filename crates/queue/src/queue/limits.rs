@@ -28,7 +28,7 @@ impl Queue {
             return;
         }
         while work.budget.has_some() && self.is_over() {
-            let (length, _) = self.length();
+            let (length, _) = self.ready_length();
             let Queue { lanes, declined, index, letters, counters, config, .. } = self;
             let labelled = index.as_mut().map(|index| &mut index.ready);
             let lanes = labelled.filter(|labelled| labelled.is_dropped_before(lanes)).unwrap_or(lanes);
@@ -50,7 +50,7 @@ impl Queue {
         let mut from = 0;
         while from < piece.count {
             let left = piece.count - from;
-            let taken_at_once = if self.delivers_after_labels() && !self.is_over() {
+            let taken_at_once = if self.delivers_after_labels() && !self.exceeds(self.length()) {
                 self.spare_capacity(left.into())
             } else {
                 self.next_capacity().min(left.into())
@@ -83,8 +83,8 @@ impl Queue {
         }
     }
 
-    /// The length that counts against the limits: messages, and the bytes of their bodies.
-    fn length(&self) -> (u64, u64) {
+    /// The ready messages that count against the limits, and the bytes of their bodies.
+    fn ready_length(&self) -> (u64, u64) {
         let (mut messages, mut bytes) = (0, 0);
         for lanes in self.all_lanes() {
             messages += lanes.messages();
@@ -96,10 +96,12 @@ impl Queue {
             bytes -=
                 self.lanes.bytes().div_ceil(self.lanes.messages()).saturating_mul(expected).min(self.lanes.bytes());
         }
-        // Only what can be dropped may make for drops.
-        if self.config.overflow == Overflow::DropHead {
-            return (messages, bytes);
-        }
+        (messages, bytes)
+    }
+
+    /// The length that decides whether there is room for more messages.
+    fn length(&self) -> (u64, u64) {
+        let (mut messages, mut bytes) = self.ready_length();
         if let Some(prepared) = &self.prepared {
             messages += prepared.reserved_messages;
             bytes += prepared.reserved_bytes;
@@ -144,7 +146,7 @@ impl Queue {
 
     /// Returns whether the messages of prepared transactions fit, without those that consumers could take at once.
     pub(super) fn has_room_for_reserved(&self) -> bool {
-        let Some(prepared) = self.prepared.as_ref().filter(|_| self.is_over()) else { return true };
+        let Some(prepared) = self.prepared.as_ref().filter(|_| self.exceeds(self.length())) else { return true };
         let taken = if self.delivers_at_once() {
             self.capacity_up_to(prepared.reserved_messages)
         } else if self.delivers_after_labels() {
@@ -163,7 +165,11 @@ impl Queue {
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        let (length, bytes) = self.length();
+        // Only what can be dropped may make for drops.
+        self.exceeds(if self.config.overflow == Overflow::DropHead { self.ready_length() } else { self.length() })
+    }
+
+    fn exceeds(&self, (length, bytes): (u64, u64)) -> bool {
         self.config.max_length.is_some_and(|max| length > max)
             || self.config.max_length_bytes.is_some_and(|max| bytes > max)
     }

@@ -45,7 +45,12 @@ impl Prepared {
 impl Queue {
     /// Keeps room for the runs that need it, and marks those. Returns false, and keeps none, if they do not all fit.
     pub(crate) fn reserve(&mut self, runs: &mut [StagedRun], work: &mut Work<'_>) -> bool {
-        if !self.is_limited() || self.config.overflow == Overflow::DropHead {
+        let mut needs_room = self.config.overflow != Overflow::DropHead;
+        for run in runs.iter_mut() {
+            // Snapshots do not have this option.
+            needs_room |= std::mem::take(&mut run.options.needs_room);
+        }
+        if !self.is_limited() || !needs_room {
             return true;
         }
         let messages = runs.iter().map(|run| number::count(run.sizes.len())).sum();

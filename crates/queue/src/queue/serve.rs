@@ -44,7 +44,7 @@ impl Queue {
             return at;
         }
         served.push(slot);
-        self.due_at = self.due_at.min(self.consumers.mark_time(slot, work.now));
+        self.due_at = self.due_at.min(self.consumers.mark_time(slot, work.wait_start()));
         let consumer = self.consumers.get_mut(slot);
         work.deliveries.push(Delivery {
             consumer: consumer.key,

@@ -1,9 +1,9 @@
 //! Acknowledges, requeues or discards the messages that a consumer holds.
 
 use capabilities::Capability;
-use types::{ConsumerKey, SeqRange};
+use types::{ConsumerKey, SeqRange, Timestamp};
 
-use super::{Queue, Work, death::bury, delayed::retry_at};
+use super::{HeldDelay, Queue, Work, death::bury, delayed::retry_at};
 use crate::{DeathReason, Reference, SettlementKind, frozen::RETURNS_MAX, held::Taken, lanes::Portion, machine::NEVER};
 
 /// Tells a queue what to do with messages that a consumer has given up.
@@ -78,7 +78,7 @@ impl Queue {
         if self.give_up_in_steps(slot, range, verdict, work) {
             return;
         }
-        if verdict == Verdict::Settle && self.index.is_none() && self.taken_early.is_none() {
+        if verdict == Verdict::Settle && self.index.is_none() && self.held_delays.is_none() {
             return self.settle_range(slot, range, work);
         }
         let consumer = self.consumers.get_mut(slot);
@@ -92,7 +92,7 @@ impl Queue {
     pub(super) fn dispose(&mut self, message: &Taken, consumer: ConsumerKey, verdict: Verdict, work: &mut Work<'_>) {
         self.unacked -= 1;
         self.unacked_bytes -= u64::from(message.size);
-        let delay = self.end_early_take(message.position);
+        let delay = self.take_held_delay(message.position);
         let is_dead_letter = matches!(verdict, Verdict::Decline { .. }) && self.config.dead_letter.is_some();
         if verdict == Verdict::Settle {
             self.counters.settled += 1;
@@ -101,17 +101,26 @@ impl Queue {
         } else if verdict == Verdict::Discard || is_dead_letter {
             self.counters.discarded += 1;
             bury(&mut self.letters, &self.config, &Portion::One(message), DeathReason::Rejected, work);
-        } else if let Some((due, is_new)) = delay {
+        } else if let Some(HeldDelay::Unfinished { due, is_new }) = delay {
             self.counters.returned += 1;
             self.lower_due(due);
             self.delayed.get_or_insert_default().park(due, *message, is_new);
         } else {
             self.counters.returned += 1;
-            self.take_back(message, consumer, verdict, work);
+            let asked = if let Some(HeldDelay::Retry(due)) = delay { Some(due) } else { None };
+            self.take_back(message, consumer, verdict, asked, work);
         }
     }
 
-    fn take_back(&mut self, message: &Taken, consumer: ConsumerKey, verdict: Verdict, work: &mut Work<'_>) {
+    /// `asked` is the time of a retry that the consumer has given.
+    fn take_back(
+        &mut self,
+        message: &Taken,
+        consumer: ConsumerKey,
+        verdict: Verdict,
+        asked: Option<Timestamp>,
+        work: &mut Work<'_>,
+    ) {
         let is_unsettled = matches!(verdict, Verdict::Return { failed: true } | Verdict::Decline { failed: true });
         let is_excused = is_unsettled && work.is_node_loss && work.format.has(Capability::Interruptions);
         let failed = is_unsettled && !is_excused;
@@ -133,7 +142,7 @@ impl Queue {
             self.counters.expired += 1;
             bury(&mut self.letters, &self.config, &Portion::One(&message), DeathReason::Expired, work);
         } else if matches!(verdict, Verdict::Return { .. })
-            && let Some(due) = retry_at(self.config.delayed_retry, &message, is_unsettled, work.now)
+            && let Some(due) = retry_at(self.config.delayed_retry, asked, &message, is_unsettled, work)
         {
             self.lower_due(due);
             self.delayed.get_or_insert_default().park(due, message, false);

@@ -118,6 +118,7 @@ fn the_messages_of_another_consumer_cost_a_cancel_and_a_purge_nothing() {
         let selector = Box::new(Selector { column: Bytes::from_static(b"id"), values: vec![hash(0)] });
         group.run(2, Command::AttachSelective { queue: QUEUE, number: 1, options: prefetch(1), selector });
         group.publish_labelled(2, |_| 0);
+        large_commands::finish(&mut group);
         let steps = steps::count(|| {
             group.run(2, Command::Detach { queue: QUEUE, number: 1 });
             group.run(0, Command::Purge { queue: QUEUE });
@@ -133,7 +134,6 @@ fn the_messages_of_another_consumer_cost_a_cancel_and_a_purge_nothing() {
 fn declined_messages_hold_up_no_other_and_cost_a_delivery_nothing() {
     let [small, large] = [2000, 20_000].map(|count| {
         let mut group = Group::new(QueueConfig::default());
-        group.run(0, Command::AdoptFormat(capabilities::Capability::ManyDeclined.format()));
         let selector = Box::new(Selector { column: Bytes::from_static(b"id"), values: vec![hash(0)] });
         group.run(1, Command::AttachSelective { queue: QUEUE, number: 1, options: prefetch(100), selector });
         group.publish_labelled(count, |_| 0);

@@ -1,7 +1,6 @@
 //! One entry does the same work on a long queue as on one that is ten times as long, and ticks do the rest.
 
 use bytes::Bytes;
-use capabilities::Capability;
 
 use super::*;
 use crate::{
@@ -11,15 +10,9 @@ use crate::{
 /// A little more than one step of a purge.
 pub(super) const LONG: u64 = 120_000;
 
-pub(super) fn in_steps(config: QueueConfig) -> Group {
-    let mut group = Group::new(config);
-    group.run(0, Command::AdoptFormat(Capability::BoundedCommands.format()));
-    group
-}
-
 /// Fills a queue with runs of 1,000 equal messages.
 pub(super) fn filled(count: u64, options: EnqueueOptions) -> Group {
-    let mut group = in_steps(QueueConfig::default());
+    let mut group = Group::new(QueueConfig::default());
     for _ in 0..count / 1000 {
         let runs = vec![EnqueueRun { queue: QUEUE, first_slot: 0, count: 1000, options }];
         group.apply(0, vec![Command::Enqueue(Enqueue { runs, sizes: vec![16; 1000], ..Enqueue::default() })], 1000);
@@ -116,12 +109,12 @@ fn the_messages_of_a_departed_consumer_return_in_steps_and_in_order() {
     group.machine.check().unwrap();
     assert_eq!(finish(&mut group), 1);
     assert_eq!((group.stats().returned, group.stats().ready), (LONG, LONG - 1));
-    assert_eq!(group.machine.head_message(QUEUE).map(|head| (head.index, head.slot)), Some((2, 0)));
+    assert_eq!(group.machine.head_message(QUEUE).map(|head| (head.index, head.slot)), Some((1, 0)));
 }
 
 #[test]
 fn equal_keys_of_one_commit_count_once_and_can_be_forgotten() {
-    let mut group = in_steps(QueueConfig {
+    let mut group = Group::new(QueueConfig {
         max_length: Some(1),
         overflow: Overflow::RejectPublish,
         deduplication: Some(Deduplication::Window { keys_max: 10, ttl_ms: None }),
@@ -237,7 +230,7 @@ fn cost_beside_checkpoint(group: &mut Group, serial: u64, command: Command) -> u
 fn a_checkpoint_copies_no_list_of_all_queues_keys_or_live_entries() {
     let copied_bytes = |count: u64| {
         let deduplication = Some(Deduplication::Window { keys_max: u64::MAX, ttl_ms: None });
-        let mut group = in_steps(QueueConfig { deduplication, ..QueueConfig::default() });
+        let mut group = Group::new(QueueConfig { deduplication, ..QueueConfig::default() });
         let keyed =
             |number| EnqueueOptions { key: DeduplicationKey::from_halves([number, 1]), ..EnqueueOptions::default() };
         for number in 2..count {
@@ -256,7 +249,7 @@ fn a_checkpoint_copies_no_list_of_all_queues_keys_or_live_entries() {
 
 pub(super) fn grouped(count: u64, groups: u64) -> Group {
     let grouping = Some(Box::new(Grouping { is_ordered: true, ..Grouping::default() }));
-    let mut group = in_steps(QueueConfig { grouping, ..QueueConfig::default() });
+    let mut group = Group::new(QueueConfig { grouping, ..QueueConfig::default() });
     group.publish_labelled(count, |position| position % groups);
     group
 }
@@ -325,7 +318,7 @@ fn the_deliveries_of_groups_hold_up_no_timer_of_another_queue() {
 #[test]
 fn the_backlog_of_one_selector_holds_up_no_other() {
     for (many, one) in [(1, 2), (2, 1)] {
-        let mut group = in_steps(QueueConfig { is_paused: true, ..QueueConfig::default() });
+        let mut group = Group::new(QueueConfig { is_paused: true, ..QueueConfig::default() });
         for key in [many, one] {
             let selector = Box::new(Selector { column: Bytes::from_static(b"id"), values: vec![index::hash(key)] });
             let options = prefetch(u32::MAX);
@@ -341,7 +334,7 @@ fn the_backlog_of_one_selector_holds_up_no_other() {
 #[test]
 fn a_limit_drops_no_message_of_a_group_that_a_consumer_has_room_for() {
     let grouping = Some(Box::new(Grouping { is_ordered: true, ..Grouping::default() }));
-    let mut group = in_steps(QueueConfig { grouping, max_length: Some(1), ..QueueConfig::default() });
+    let mut group = Group::new(QueueConfig { grouping, max_length: Some(1), ..QueueConfig::default() });
     group.attach(1, |_| prefetch(u32::MAX));
     group.publish_labelled(5000, |position| position % 300);
     assert_eq!((group.stats().unacked, group.stats().dropped), (5000, 0));
@@ -411,7 +404,7 @@ fn a_stream_that_is_trimmed_or_deleted_releases_in_steps() {
     let limited = Retention { bytes: Some(1 << 20), ..retention };
     let delete = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false };
     for command in [Command::Stream(stream::Command::Configure { stream: QUEUE, retention: limited }), delete] {
-        let mut group = in_steps(QueueConfig::of_stream(retention));
+        let mut group = Group::new(QueueConfig::of_stream(retention));
         group.publish(LONG, own_ttl);
         group.run(0, command);
         let left = group.machine.stats(QUEUE).map_or(0, |stats| stats.ready);
@@ -424,7 +417,7 @@ fn a_stream_that_is_trimmed_or_deleted_releases_in_steps() {
 #[test]
 fn a_session_ends_in_steps_and_no_command_finds_it_in_a_queue() {
     let [small, large] = [4000, 40_000].map(|count| {
-        let mut group = in_steps(QueueConfig::default());
+        let mut group = Group::new(QueueConfig::default());
         let queues = || (2..2 + count).map(QueueId);
         let create = |queue| Command::CreateQueue { queue, config: QueueConfig::default() };
         group.apply(0, queues().map(create).collect(), 0);
@@ -445,7 +438,7 @@ fn a_session_ends_in_steps_and_no_command_finds_it_in_a_queue() {
 #[test]
 fn a_large_acknowledgement_is_seen_at_once_and_deliveries_go_on_after_it() {
     let grouping = Some(Box::new(Grouping { is_fair: true, ..Grouping::default() }));
-    let mut group = in_steps(QueueConfig { grouping, ..QueueConfig::default() });
+    let mut group = Group::new(QueueConfig { grouping, ..QueueConfig::default() });
     group.publish_labelled(20_000, |position| position % 3);
     group.attach(1, |_| prefetch(15_000));
     finish(&mut group);
@@ -458,7 +451,7 @@ fn a_large_acknowledgement_is_seen_at_once_and_deliveries_go_on_after_it() {
 
 #[test]
 fn a_snapshot_is_whole_while_a_session_is_to_end_in_a_queue_that_has_ended() {
-    let mut group = in_steps(QueueConfig { auto_delete: true, ..QueueConfig::default() });
+    let mut group = Group::new(QueueConfig { auto_delete: true, ..QueueConfig::default() });
     let queues = || (2..4000).map(QueueId);
     group.apply(0, queues().map(|queue| Command::CreateQueue { queue, config: QueueConfig::default() }).collect(), 0);
     group.publish(1, |_| EnqueueOptions::default());

@@ -476,9 +476,6 @@ impl Reader {
         let partial = self.consumer.as_mut().ok_or("a time without a consumer")?;
         let times = partial.consumer.times.as_mut().ok_or("a time of a consumer that needs none")?;
         let mark = (values.value()?, Timestamp(values.value()?));
-        if mark.1 > self.machine.time {
-            return Err("a message is held since a time to come");
-        }
         if times.marks.back().is_some_and(|(seq, since)| *seq >= mark.0 || *since >= mark.1) {
             return Err("times of a consumer are out of order");
         }

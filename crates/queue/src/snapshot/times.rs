@@ -1,4 +1,4 @@
-//! Writes and reads when a queue's messages have arrived, and when those are due that were taken during their delay.
+//! Writes and reads when a queue's messages have arrived, and when held ones are due if they come back.
 
 use types::Timestamp;
 
@@ -7,7 +7,7 @@ use super::{
     encode::Segments,
     values::{Parsed, Values},
 };
-use crate::queue::Queue;
+use crate::queue::{HeldDelay, Queue};
 
 pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
     let marks = queue.arrivals.marks.as_deref().map_or(&[][..], Vec::as_slice);
@@ -15,14 +15,24 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.item(TAG_ARRIVALS, &[queue.arrivals.first.0]);
         out.list(marks, |out, (position, time)| out.values(&[*position, time.0]));
     }
-    for (position, (due, is_new)) in queue.taken_early.iter().flat_map(|taken| taken.iter()) {
-        out.item(TAG_EARLY, &[*position, due.0, u64::from(*is_new)]);
+    for (position, delay) in queue.held_delays.iter().flat_map(|delays| delays.iter()) {
+        let (due, kind) = match *delay {
+            HeldDelay::Unfinished { due, is_new } => (due, u64::from(is_new)),
+            HeldDelay::Retry(due) => (due, 2),
+        };
+        out.item(TAG_EARLY, &[*position, due.0, kind]);
     }
 }
 
 pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue) -> Parsed<()> {
     if tag == TAG_EARLY {
-        queue.taken_early.get_or_insert_default().insert(values.value()?, (Timestamp(values.value()?), values.flag()?));
+        let (position, due) = (values.value()?, Timestamp(values.value()?));
+        let delay = match values.value()? {
+            kind @ (0 | 1) => HeldDelay::Unfinished { due, is_new: kind == 1 },
+            2 => HeldDelay::Retry(due),
+            _ => return Err("a held message has an unknown kind of delay"),
+        };
+        queue.held_delays.get_or_insert_default().insert(position, delay);
         return Ok(());
     }
     queue.arrivals.first = Timestamp(values.value()?);

@@ -59,7 +59,7 @@ pub(super) fn write(segments: &mut Segments<'_>, machine: &Machine) {
 
 fn write_run(segments: &mut Segments<'_>, run: &StagedRun) {
     let first = segments.relocated(MessageRef { index: run.index, slot: run.first_slot }, run.reference().count);
-    let EnqueueOptions { ttl_ms, priority, delay, key, is_qos0: _ } = run.options;
+    let EnqueueOptions { ttl_ms, priority, delay, key, is_qos0: _, needs_room: _ } = run.options;
     segments.values(&[first.index, first.slot.into(), run.is_reserved.into()]);
     segments.values(&ttl_ms.map_or([0, 0], |ms| [1, ms]));
     segments.values(&priority.map_or([0, 0], |priority| [1, priority.into()]));
@@ -147,7 +147,7 @@ fn read_run(values: &mut Values<'_>) -> Parsed<StagedRun> {
     if sizes.is_empty() || end > u64::from(u32::MAX) || sizes.iter().any(|size| *size > SIZE_MAX) {
         return Err("a run does not fit its blob");
     }
-    let options = EnqueueOptions { ttl_ms, priority, delay, key, is_qos0: false };
+    let options = EnqueueOptions { ttl_ms, priority, delay, key, is_qos0: false, needs_room: false };
     Ok(StagedRun { index, first_slot, sizes: sizes.into(), options, is_reserved })
 }
 

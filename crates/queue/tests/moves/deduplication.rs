@@ -34,7 +34,7 @@ fn without_a_window_a_key_lasts_until_its_message_is_acknowledged() {
     let (mut from, mut group) = (Group::with(config(None, None)), empty(1000));
     from.run(attach(1, prefetch(1)));
     assert!(!is_duplicate(&mut from, 1));
-    let replace = Command::Replace { queue: QUEUE, number: 1, seq: 1, slot: 0, added_bytes: 0 };
+    let replace = Command::Replace { queue: QUEUE, number: 1, seq: 1, slot: 0, added_bytes: 0, retry_at: None };
     from.entry(&[Chunk { slots: 1, ..chunk(me(), vec![replace]) }]);
     move_queue(&mut from, &mut group, 1, QUEUE);
     assert!(is_duplicate(&mut group, 1));

@@ -68,7 +68,7 @@ pub struct Effects {
 
 impl Model {
     pub fn new(format: DataFormat) -> Self {
-        assert!([DataFormat::V1, DataFormat::V5].contains(&format), "the model lacks the rules of format {format}");
+        assert!([DataFormat::V1, DataFormat::V6].contains(&format), "the model lacks the rules of format {format}");
         Model { is_latest: format != DataFormat::V1, ..Model::default() }
     }
 
@@ -138,7 +138,7 @@ impl Model {
             effects.replies.push(ChunkReply { producer, seq, session, result });
         }
         for (id, queue) in &mut self.queues {
-            queue.moment.now = self.now;
+            (queue.moment.now, queue.moment.lives_from) = (self.now, self.lives_from);
             queue.serve(*id, &mut effects);
             queue.sort();
             let before = queue.letters.told_up_to;

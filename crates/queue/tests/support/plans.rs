@@ -101,7 +101,7 @@ impl Step {
             Step::Several(commands) => return commands.clone(),
             &Step::Replace(queue, number, seq, has_record) => {
                 let slot = if has_record { std::mem::replace(slots, *slots + 1) } else { 1000 };
-                Command::Replace { queue, number, seq, slot, added_bytes: 0 }
+                Command::Replace { queue, number, seq, slot, added_bytes: 0, retry_at: None }
             }
             &Step::Release(queue, step) => {
                 Command::ReleaseWithheld { queue, entries: (0..400).step_by(step).collect() }

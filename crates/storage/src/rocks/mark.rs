@@ -96,6 +96,8 @@ mod tests {
             Synced { sequence: Some(77), batch: Some(5), manifest: None }
         );
         mark.note_manifest(8, 900).unwrap();
+        let manifest = b"\x08\0\0\0\0\0\0\0\x09etarouQ\x84\x03\0\0\0\0\0\0\x85ftarouQ";
+        assert_eq!(fs::read(folder.path().join(NAME)).unwrap(), [&golden[..], manifest].concat());
         mark.0.write_all_at(&[9], 3).unwrap();
         assert_eq!(
             SyncMark::read(folder.path()).unwrap(),

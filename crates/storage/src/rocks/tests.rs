@@ -77,11 +77,13 @@ fn a_folder_of_another_format_is_refused_with_both_versions() {
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"4");
         store.raise_format(DataFormat::V5).unwrap();
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"5");
-        store.disk.db.put(keys::FORMAT_KEY, b"6").unwrap();
+        store.raise_format(DataFormat::V6).unwrap();
+        assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"6");
+        store.disk.db.put(keys::FORMAT_KEY, b"7").unwrap();
     }
     let error = open(folder.path()).unwrap_err();
-    assert!(matches!(&error, Error::Format { found, known: 5, .. } if found == "6"));
-    assert!(error.to_string().contains("format 5") && error.to_string().contains("format 6"), "{error}");
+    assert!(matches!(&error, Error::Format { found, known: 6, .. } if found == "7"));
+    assert!(error.to_string().contains("format 6") && error.to_string().contains("format 7"), "{error}");
 }
 
 #[test]

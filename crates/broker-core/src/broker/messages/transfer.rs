@@ -122,11 +122,13 @@ impl Holder {
         let dies_in = self.name_if_dead_lettering(target.queue);
         let machine = self.services.metadata().read();
         let of_source = machine.queue_by_id(self.queue).and_then(|queue| machine.effective_queue(queue).message_ttl_ms);
+        let needs_room = machine.has(Capability::RoomForMoves);
         drop(machine);
         for Held { stored, got } in held {
             let stamp = self.services.senders().passed_on(&stored.stamp, "moved", self.name.as_bytes());
             // Invalid options were refused when the message was published.
             let mut options = options::for_queues(&stored.view().options().unwrap_or_default());
+            options.needs_room = needs_room;
             if let (Some(own_ms), Some(left_ms)) = (options.ttl_ms, got.ttl_ms) {
                 // The source's limit may have been the shorter one, and does not go with the message.
                 let passed_ms = of_source.unwrap_or(u64::MAX).min(own_ms).saturating_sub(left_ms);

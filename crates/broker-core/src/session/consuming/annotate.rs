@@ -2,6 +2,7 @@
 //!
 //! The queue machine holds no bytes, so the session fetches the record, and stores a changed copy in its place.
 
+use capabilities::Capability;
 use message::Stored;
 use queue::Command;
 use replication::PeekedRecords;
@@ -51,7 +52,9 @@ impl Consuming {
             let mut stored = Stored::decode(record).map_err(|_| Failure::unreadable())?;
             cx.shared.client.follow_quotas();
             let before = cx.shared.client.charged_property_bytes(stored.message.properties.len());
-            stored.annotate(annotations).map_err(|invalid| Failure::precondition(invalid.to_string()))?;
+            let asked = stored.annotate(annotations).and_then(|()| annotations.delivery_time());
+            let asked = asked.map_err(|invalid| Failure::precondition(invalid.to_string()))?;
+            let retry_at = asked.filter(|_| cx.shared.client.services.metadata().read().has(Capability::RetryTimes));
             let added = cx.shared.client.charged_property_bytes(stored.message.properties.len()).saturating_sub(before);
             cx.shared.client.admit_growth(added, place.queue)?;
             let senders = cx.shared.client.services.senders();
@@ -59,7 +62,7 @@ impl Consuming {
             let chunk = endpoint.chunk(cx.shared, place.group);
             let slot = chunk.blob.push_with_meta(&stored.parts(), &stored.meta(&stamp));
             let added_bytes = u32::try_from(added).unwrap_or(u32::MAX);
-            chunk.push(Command::Replace { queue: place.queue, number, seq, slot, added_bytes });
+            chunk.push(Command::Replace { queue: place.queue, number, seq, slot, added_bytes, retry_at });
         }
         endpoint.send(cx, Response::Done(RequestKind::Annotate));
         Ok(())

@@ -60,6 +60,21 @@ async fn annotations_stay_with_a_message_of_either_format_and_show_in_its_sender
 }
 
 #[tokio::test]
+async fn a_message_that_is_returned_with_a_time_waits_and_another_value_is_refused() {
+    for (time, is_time) in [(Value::Timestamp(i64::MAX), true), (Value::String(b"soon"), false)] {
+        let (_fake, _broker, mut client, mut peer) = start().await;
+        client.publish("", "q", "m");
+        let link = peer.receiver(source("/queues/q")).await;
+        let message = peer.receive(link, 1).await.remove(0);
+        let message_annotations = Map::of_symbols([("x-opt-delivery-time", time)]);
+        peer.settle(&message, Outcome::from(Modified { message_annotations, ..Modified::default() }), true);
+        peer.sync().await;
+        assert_eq!(peer.condition(link).is_none(), is_time);
+        assert_eq!(ready(&mut client).await, u32::from(!is_time));
+    }
+}
+
+#[tokio::test]
 async fn a_reserved_annotation_ends_the_link_and_keeps_the_message() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "m");

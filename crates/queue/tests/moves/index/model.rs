@@ -162,13 +162,13 @@ impl Model {
         let mut delayed = Vec::from_iter(self.messages.values_mut().filter(|it| it.state == State::Delayed));
         delayed.sort_by_key(|message| message.due);
         for message in delayed {
-            let Some((due, _)) = message.due.take_if(|(due, _)| *due <= now) else { break };
+            let Some(_) = message.due.take_if(|(due, _)| *due <= now) else { break };
             message.state = State::Ready;
             message.waits_since = None;
             if message.position.is_none() {
                 self.counter += 1;
                 message.position = Some(self.counter);
-                message.expires_at = message.ttl_ms.map(|ttl_ms| due + ttl_ms);
+                message.expires_at = message.ttl_ms.map(|ttl_ms| now + ttl_ms);
             }
         }
         let waits = |message: &Message| matches!(message.state, State::Ready | State::Delayed);

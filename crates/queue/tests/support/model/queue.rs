@@ -41,6 +41,8 @@ pub struct Consumer {
     pub order: u64,
     /// Set from its timeout until its session has detached it.
     pub has_timed_out: bool,
+    /// When the timeout of its last delivery began. A later one never begins earlier.
+    pub last_start: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -121,6 +123,7 @@ impl Consumer {
             key,
             options,
             credit: options.initial_credit,
+            last_start: 0,
             attached,
             next_seq: 1,
             held: Vec::new(),
@@ -215,9 +218,11 @@ impl Queue {
 
     pub fn serve(&mut self, id: QueueId, effects: &mut Effects) {
         while !self.ready.is_empty() && !self.turns.is_empty() && !self.config.is_paused {
-            let message = Message { since: self.moment.now, ..self.ready.remove(0) };
+            let (message, start) = (self.ready.remove(0), self.moment.lives_from);
             let key = self.next_turn();
             let consumer = self.find(key).unwrap();
+            consumer.last_start = consumer.last_start.max(start);
+            let message = Message { since: consumer.last_start, ..message };
             effects.deliveries.push((key, id, consumer.next_seq, delivered(&message)));
             if !consumer.options.no_ack {
                 consumer.held.push((consumer.next_seq, message));
@@ -313,7 +318,7 @@ impl Queue {
                 self.expired += 1;
                 self.bury(message, DeathReason::Expired, now);
             } else if let Some(delay) = self.retry_delay(failed, delivery_count) {
-                let due = (now + delay).min(message.expires_at);
+                let due = (self.moment.lives_from + delay).min(message.expires_at);
                 self.parked.push(Parked { due, message, new: None });
             } else {
                 if self.lets_others_pass() && !self.moment.is_node_loss {
@@ -358,7 +363,8 @@ impl Queue {
             if ttl == Some(0) {
                 self.serve(id, effects);
             }
-            let expires_at = ttl.map_or(u64::MAX, |ttl| due + ttl);
+            let start = if self.moment.is_latest { self.start_life(ttl) } else { due };
+            let expires_at = ttl.map_or(u64::MAX, |ttl| start + ttl);
             let message = Message { place: self.next_place, expires_at, ..message };
             self.next_place += 1;
             self.ready.push(message);
@@ -473,6 +479,15 @@ impl Queue {
         rejected
     }
 
+    fn start_life(&mut self, ttl: Option<u64>) -> u64 {
+        let start = if ttl > Some(0) { self.moment.lives_from } else { self.moment.now };
+        if start > self.moment.now {
+            // Or the queue could end before the message.
+            self.used_at = self.used_at.max(start);
+        }
+        start
+    }
+
     /// Messages come in, if there is room. Returns the others.
     fn add(
         &mut self,
@@ -483,15 +498,11 @@ impl Queue {
     ) -> Vec<MessageRef> {
         let now = self.moment.now;
         let ttl = [self.config.message_ttl_ms, options.ttl_ms].into_iter().flatten().min();
-        let start = if ttl > Some(0) { self.moment.lives_from } else { now };
-        if start > now {
-            // Or the queue could end before the message.
-            self.used_at = self.used_at.max(start);
-        }
+        let start = self.start_life(ttl);
         let priority = self.priority(options.priority);
         let due = match options.delay {
             Delay::None | Delay::For(0) => now,
-            Delay::For(delay) => start + delay,
+            Delay::For(delay) => self.moment.lives_from + delay,
             Delay::Until(due) => due.0,
         };
         if due > now {

@@ -36,7 +36,16 @@ pub(super) const SCENES: &[Scene] = &[
     (DataFormat::V4, "equal keys in a commit", equal_keys),
     (DataFormat::V4, "a slow commit", slow_commit),
     (DataFormat::V4, "many declined messages", many_declined),
+    (DataFormat::V5, "delays while clocks disagree", doubted_delays),
 ];
+
+fn doubted_delays(g: &mut Group) {
+    let doubt = Command::DoubtClock { latest: types::Timestamp(g.now + 5000) };
+    g.run(ANN, [doubt, create(A, plain()), publish_with(A, 1, delayed())]);
+    g.run(ANN, [create(B, QueueConfig { message_ttl_ms: Some(1000), ..plain() }), publish_with(B, 1, delayed())]);
+    g.wait(62_000);
+    g.wait(5000);
+}
 
 fn purge_delayed(g: &mut Group) {
     g.run(ANN, [create(A, plain()), publish_with(A, 5, delayed())]);

@@ -84,6 +84,7 @@ fn options(s: &mut Seeded) -> EnqueueOptions {
         delay: s.rarely(7, &delays).unwrap_or_default(),
         key: s.since(DataFormat::V4, 3).then(|| s.number(5)).and_then(|low| DeduplicationKey::from_halves([1, low])),
         is_qos0: s.since(DataFormat::V4, 8),
+        needs_room: s.since(DataFormat::V6, 4),
     }
 }
 
@@ -172,7 +173,7 @@ fn use_held(s: &mut Seeded) -> Proposal {
         1 => Command::Locate { queue, number, range },
         2 => Command::StopDeliveries { queue, number, keep_up_to: seq },
         3 if s.group.is_from(DataFormat::V4) => Command::Recall { queue, number, keep_up_to: seq },
-        _ => Command::Replace { queue, number, seq, slot: 0, added_bytes },
+        _ => Command::Replace { queue, number, seq, slot: 0, added_bytes, retry_at: None },
     };
     Some((session, vec![command]))
 }
