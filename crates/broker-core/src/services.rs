@@ -37,7 +37,7 @@ use metadata::ConnectionId;
 use parking_lot::Mutex;
 use replication::{Groups, Metadata, clock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use types::ShortStr;
+use types::{GroupId, ShortStr};
 
 pub(crate) use self::{
     access::AccessTable,
@@ -152,6 +152,12 @@ impl Services {
     /// Returns the metadata, as this node has applied it.
     pub(crate) fn metadata(&self) -> &dyn Metadata {
         &*self.backend().metadata
+    }
+
+    /// Returns whether a group is known to have no majority. A purge or deletion is not proposed then: it would wait in a log,
+    /// and destroy messages long after its client was told that it had failed.
+    pub(crate) fn lacks_majority(&self, group: GroupId) -> bool {
+        group.local_node().is_none() && !self.groups().is_available(group)
     }
 
     /// Returns the settings.

@@ -103,6 +103,9 @@ impl From<AdminError> for Failure {
             AdminError::Unavailable => Failure::unavailable(format!(
                 "{error}: start the nodes that `quorate ctl cluster status` shows as down, and check whether the request took effect"
             )),
+            AdminError::NoMajority => Failure::unavailable(format!(
+                "{error}: start the nodes that `quorate ctl cluster status` shows as down, and try again"
+            )),
             AdminError::Unrepaired => Failure::unavailable(error.to_string()),
         }
     }

@@ -32,6 +32,9 @@ pub enum AdminError {
     /// A group did not answer.
     #[error("no majority of the cluster answered")]
     Unavailable,
+    /// A group has no majority, so the request was not proposed.
+    #[error("no majority of the cluster can be reached, and nothing was changed")]
+    NoMajority,
     /// A message is needed whose body has not come from another replica in time, or a large command has not ended in time.
     #[error(
         "a message of the queue is damaged and not repaired yet, or the queue is still busy with a large command: try again \
@@ -87,6 +90,9 @@ impl Broker {
             return Err(AdminError::Refused { code: refusal.reply_code(), text: refusal.reply_text() });
         }
         self.check_policies_of_senders(&command)?;
+        if let metadata::Command::DeleteVhost { .. } = command {
+            self.require_majority(GroupId::META)?;
+        }
         let clears_quota = command.quota().is_some_and(|(_, value)| value.is_none());
         if clears_quota && !self.read_metadata().has(Capability::Quotas) {
             return Ok(MetadataReply::Done(metadata::Change::Unchanged));
@@ -173,6 +179,7 @@ impl Broker {
     /// When it is in use or not empty and that was asked, or no majority answers.
     pub async fn delete_queue(&self, queue: QueueId, if_unused: bool, if_empty: bool) -> Result<u64, AdminError> {
         let Some((group, named)) = self.place_of(queue) else { return Ok(0) };
+        self.require_majority(group)?;
         let replies = self.ask(group, vec![Command::DeleteQueue { queue, if_unused, if_empty }]).await?;
         let messages = match replies.first() {
             Some(Reply::Deleted { messages }) => *messages,
@@ -196,6 +203,7 @@ impl Broker {
     pub async fn purge_queue(&self, queue: QueueId) -> Result<u64, AdminError> {
         let Some((group, _)) = self.place_of(queue) else { return Ok(0) };
         self.check_no_stream(queue, "purged")?;
+        self.require_majority(group)?;
         // Not asked again: that would drop what came since.
         let replies = self.ask_once(group, vec![Command::Purge { queue }]).await?.unwrap_or_default();
         match replies.first() {
@@ -225,6 +233,10 @@ impl Broker {
             _ => None,
         };
         Ok(self.ask(group, commands).await?.iter().map(depth).collect())
+    }
+
+    fn require_majority(&self, group: GroupId) -> Result<(), AdminError> {
+        if self.services.lacks_majority(group) { Err(AdminError::NoMajority) } else { Ok(()) }
     }
 
     /// Refuses what would take messages out of a stream.

@@ -116,7 +116,7 @@ impl From<AdminError> for StreamError {
     fn from(error: AdminError) -> Self {
         match error {
             AdminError::Refused { text, .. } => StreamError::Invalid(text),
-            AdminError::Unavailable | AdminError::Unrepaired => StreamError::Undecided,
+            AdminError::Unavailable | AdminError::NoMajority | AdminError::Unrepaired => StreamError::Undecided,
         }
     }
 }

@@ -59,6 +59,7 @@ struct State {
     /// The order of the last acks that may wait.
     ack_order: replication::AckOrder,
     metadata_is_down: bool,
+    lacks_majority: bool,
     pauses: u32,
     old_member: Option<String>,
     is_holding_metadata: bool,
@@ -167,6 +168,10 @@ impl Fake {
     /// From now on no majority answers, or it does again.
     pub(crate) fn set_metadata_down(&self, is_down: bool) {
         self.state.lock().metadata_is_down = is_down;
+    }
+
+    pub(crate) fn set_lacks_majority(&self, lacks_majority: bool) {
+        self.state.lock().lacks_majority = lacks_majority;
     }
 
     /// From now on that member runs an older version, or none does.
@@ -601,6 +606,10 @@ impl Groups for Fake {
 
     fn replica_count(&self, _: GroupId) -> Option<usize> {
         Some(3)
+    }
+
+    fn is_available(&self, _: GroupId) -> bool {
+        !self.state.lock().lacks_majority
     }
 
     fn is_node_up(&self, node: NodeId) -> bool {

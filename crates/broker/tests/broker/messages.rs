@@ -2,8 +2,11 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use amqp_codec::methods::queue::{Declare, DeclareOk};
-use broker::{Broker, ClientError, Moved, Settlement};
+use amqp_codec::{
+    ReplyCode,
+    methods::queue::{Declare, DeclareOk, Delete, Purge},
+};
+use broker::{AdminError, Broker, ClientError, Moved, Settlement};
 use queue::Command;
 use replication::Metadata;
 use types::{FieldTable, FieldValue, QueueId};
@@ -83,6 +86,27 @@ async fn a_move_stops_at_a_full_queue_that_drops_its_head() {
         assert_eq!(bodies(&broker, target).await, [&b"old"[..], b"a", b"b"]);
         assert_eq!(bodies(&broker, source).await, [b"c", b"d"]);
     }
+}
+
+#[tokio::test]
+async fn without_a_majority_no_purge_or_deletion_is_proposed() {
+    let (fake, broker) = Fake::start();
+    let (mut purger, mut deleter) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    let [queue, _] = queues(&fake, &mut purger, &["a"]).await;
+    fake.set_lacks_majority(true);
+    assert_eq!(broker.purge_queue(queue).await, Err(AdminError::NoMajority));
+    assert_eq!(broker.delete_queue(queue, false, false).await, Err(AdminError::NoMajority));
+    let deletion = broker.change(metadata::Command::DeleteVhost { vhost: short("/") });
+    assert_eq!(deletion.await, Err(AdminError::NoMajority));
+    purger.send(1, Purge { queue: short("from"), ..Default::default() });
+    deleter.send(1, Delete { queue: short("from"), ..Default::default() });
+    for (mut client, done) in [(purger, "purged"), (deleter, "deleted")] {
+        let text = format!(
+            "INTERNAL_ERROR - queue 'from' in vhost '/' was not {done}: no majority of its replicas can be reached, try again later"
+        );
+        client.expect_channel_error(ReplyCode::InternalError, &text).await;
+    }
+    assert_eq!(bodies(&broker, queue).await, [b"a"]);
 }
 
 #[tokio::test]

@@ -225,7 +225,7 @@ async fn carry_out(
                 _ => {}
             }
         }
-        (Err(error @ (AdminError::Unavailable | AdminError::Unrepaired)), _) => {
+        (Err(error @ (AdminError::Unavailable | AdminError::NoMajority | AdminError::Unrepaired)), _) => {
             return Err(ImportError::Unavailable(format!("{what}: {error}")));
         }
         (Err(AdminError::Refused { code, text }), subject) => match subject.excuse(broker, code) {

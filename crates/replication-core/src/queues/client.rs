@@ -5,8 +5,8 @@
 //! applied (ADR 0014).
 //!
 //! Nobody waits for ever. A group that has answered nothing for a while has no majority that this node could reach, and
-//! those who wait are told that the outcome is unknown. The chunks are kept, since later ones depend on them. When they
-//! take up too many bytes, new messages are refused at once until the group answers again ([`GroupClient::tick`]).
+//! those who wait are told that the outcome is unknown. The chunks are kept, since later ones depend on them, but without
+//! their purges and deletions. When they take up too many bytes, new messages are refused at once until the group answers again ([`GroupClient::tick`]).
 
 mod admission;
 mod epoch;
@@ -18,7 +18,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use queue::{Chunk, Command, Producer};
 use tokio::sync::Notify;
-use types::{Blob, GroupId, NodeId, SessionId};
+use types::{Blob, GroupId, NodeId, QueueId, SessionId};
 
 use crate::{
     api::{ChunkReplies, Sessions},
@@ -53,6 +53,15 @@ pub(crate) enum Encoding {
     Plain,
     /// In [target sets](proto::chunk::encode_with_target_sets).
     TargetSets,
+}
+
+impl Encoding {
+    fn encode(self, chunk: &Chunk) -> Bytes {
+        match self {
+            Encoding::Plain => proto::chunk::encode(chunk),
+            Encoding::TargetSets => proto::chunk::encode_with_target_sets(chunk),
+        }
+    }
 }
 
 /// This node's client of one group: it numbers chunks, sends them to the leader, and repeats what is unanswered.
@@ -107,6 +116,28 @@ struct Pending {
     origin: Origin,
     chunk: Bytes,
     blob: Blob,
+    /// The encoding of the chunk, if it purges or deletes a replicated queue.
+    destructive: Option<Encoding>,
+}
+
+impl Pending {
+    /// Replaces its purges and deletions by commands that change nothing. If a log has the chunk already, this copy is skipped.
+    fn withdraw(&mut self) {
+        let Some(encoding) = self.destructive.take() else { return };
+        let mut chunk = proto::chunk::decode(self.chunk.clone()).expect("this node has encoded the chunk");
+        for command in &mut chunk.commands {
+            if let Some(queue) = destroyed_by(command) {
+                *command = Command::Inspect { queue };
+            }
+        }
+        self.chunk = encoding.encode(&chunk);
+    }
+}
+
+/// Returns the queue that a command purges or deletes.
+fn destroyed_by(command: &Command) -> Option<QueueId> {
+    let (Command::Purge { queue } | Command::DeleteQueue { queue, .. }) = command else { return None };
+    Some(*queue)
 }
 
 impl std::fmt::Debug for GroupClient {
@@ -193,6 +224,8 @@ impl GroupClient {
         let Request { mut origin, commands, blob } = request;
         origin.may_wait = !deferrable_in.is_empty();
         origin.has_delays = commands.iter().any(Command::has_delays);
+        // A node deletes the queues in a silent node's memory by commands that have to wait for its return.
+        let destroys = self.group.local_node().is_none() && commands.iter().any(|it| destroyed_by(it).is_some());
         let (producer, seq) = (Producer { node: self.node, boot: inner.boot }, inner.next_seq);
         let chunk = Chunk {
             producer,
@@ -202,10 +235,7 @@ impl GroupClient {
             slots: blob.slot_count(),
             epoch: inner.epoch.current,
         };
-        let chunk = match encoding {
-            Encoding::Plain => proto::chunk::encode(&chunk),
-            Encoding::TargetSets => proto::chunk::encode_with_target_sets(&chunk),
-        };
+        let chunk = encoding.encode(&chunk);
         if chunk.len() + blob.as_bytes().len() > SUBMISSION_BYTES_MAX {
             return Err(origin);
         }
@@ -216,7 +246,7 @@ impl GroupClient {
         }
         let submission =
             Submission { chunk: chunk.clone(), blob: blob.clone(), deferrable_in, has_delays: origin.has_delays };
-        inner.in_flight.push_back(Some(Pending { origin, chunk, blob }));
+        inner.in_flight.push_back(Some(Pending { origin, chunk, blob, destructive: destroys.then_some(encoding) }));
         Ok(submission)
     }
 
@@ -418,7 +448,10 @@ impl Inner {
         self.is_given_up = true;
         let count = usize::try_from(before.saturating_sub(self.base_seq)).unwrap_or(usize::MAX);
         let told = self.in_flight.iter_mut().take(count).flatten().filter_map(|pending| {
-            pending.origin.waiter.take().inspect(|_| self.kept_bytes += pending.blob.as_bytes().len())
+            let waiter = pending.origin.waiter.take()?;
+            self.kept_bytes += pending.blob.as_bytes().len();
+            pending.withdraw();
+            Some(waiter)
         });
         told.collect()
     }
@@ -435,8 +468,12 @@ impl Inner {
         self.seq_at_tick = 1;
         self.kept_bytes = 0;
         self.unanswered_bytes = 0;
-        let held =
-            self.held.take_all().map(|Request { origin, blob, .. }| Pending { origin, chunk: Bytes::new(), blob });
+        let held = self.held.take_all().map(|Request { origin, blob, .. }| Pending {
+            origin,
+            chunk: Bytes::new(),
+            blob,
+            destructive: None,
+        });
         std::mem::take(&mut self.in_flight).into_iter().flatten().chain(held).collect()
     }
 }

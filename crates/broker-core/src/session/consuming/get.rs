@@ -66,6 +66,7 @@ pub(crate) fn purge(
     purge: &Purge,
 ) -> Result<Step, Failure> {
     let (name, place) = readable(cx, last_queue, &purge.queue, QueueUse::Purge, "queue.purge")?;
+    place.require_majority(cx, &name, "purged")?;
     Ok(Step::Purge { place, name, no_wait: purge.no_wait, is_again: false })
 }
 

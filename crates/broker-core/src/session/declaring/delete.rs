@@ -2,12 +2,31 @@
 
 use metadata::{Refusal as MetadataRefusal, Resource};
 use queue::{Refusal, Reply};
+use types::ShortStr;
 
 use super::{
     super::{Protocol, Response, caller::Caller, endpoint::Endpoint, request::DeleteQueue, shared::Context},
     Declaring, Deleting, Place, Step,
 };
 use crate::{FailureKind, QueueUse, failure::Failure, names, services::Turnover};
+
+impl Place {
+    /// Refuses to destroy messages while the queue is known to have no majority. `done` says what the client has asked for.
+    pub(crate) fn require_majority(
+        self,
+        cx: &Context<'_, impl Protocol>,
+        name: &ShortStr,
+        done: &str,
+    ) -> Result<(), Failure> {
+        let (services, vhost) = (&cx.shared.client.services, &cx.shared.client.vhost);
+        if services.lacks_majority(services.groups().group_of(self.group, self.queue)) {
+            return Err(Failure::internal(format!(
+                "queue '{name}' in vhost '{vhost}' was not {done}: no majority of its replicas can be reached, try again later"
+            )));
+        }
+        Ok(())
+    }
+}
 
 impl Declaring {
     /// Deletes a queue. One that is not there counts as deleted.
@@ -32,6 +51,7 @@ impl Declaring {
             }
             found => found?,
         };
+        place.require_majority(cx, &name, "deleted")?;
         let DeleteQueue { if_unused, if_empty, no_wait, .. } = *delete;
         let step = Step::Delete(Deleting { place, name, if_unused, if_empty, no_wait, is_again: false });
         self.begin(cx, endpoint, caller, step);

@@ -63,7 +63,7 @@ impl GroupClient {
         (inner.gap_resent, inner.silent_ticks, inner.kept_bytes, inner.is_given_up) = (0, 0, 0, false);
         inner.unanswered_bytes = 0;
         let held = inner.held.take_all();
-        let refused = inner.in_flight.drain(..).flatten().map(|Pending { origin, chunk, blob }| {
+        let refused = inner.in_flight.drain(..).flatten().map(|Pending { origin, chunk, blob, .. }| {
             let commands = proto::chunk::decode(chunk).expect("this node has encoded the chunk").commands;
             Request { origin, commands, blob }
         });

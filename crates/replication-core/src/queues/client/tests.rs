@@ -339,6 +339,23 @@ fn who_waits_is_told_once_that_a_group_does_not_answer_and_the_chunks_stay() {
 }
 
 #[test]
+fn a_purge_or_deletion_that_has_timed_out_is_not_sent_again() {
+    let (bench, queue) = (Bench::led_by(2), QueueId(1));
+    let delete = Command::DeleteQueue { queue, if_unused: false, if_empty: false };
+    let commands = vec![Command::Purge { queue }, Command::CloseSession, delete];
+    bench.client.submit(Encoding::Plain, SESSION, 1, commands.clone(), Blob::default());
+    let resent = |term| {
+        bench.client.leader(NodeId(3), term);
+        bench.ends.sent.lock().pop().map(|(_, chunk)| (chunk.seq, chunk.commands))
+    };
+    assert_eq!(resent(2), Some((1, commands)));
+    bench.ticks(TICKS_MAX + 1);
+    assert_eq!(bench.told(), [unavailable(1)]);
+    let inspect = || Command::Inspect { queue };
+    assert_eq!(resent(3), Some((1, vec![inspect(), Command::CloseSession, inspect()])));
+}
+
+#[test]
 fn a_group_that_answers_now_and_then_is_waited_for() {
     let bench = Bench::led_by(2);
     bench.submit(1..=3);
