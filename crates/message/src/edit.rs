@@ -22,7 +22,7 @@ pub struct Edits {
     pub strips_bcc: bool,
     /// Negates `x-delay`, as RabbitMQ's plugin does: consumers see the delay, and no exchange applies it again. Unit:
     /// milliseconds.
-    pub passed_delay_ms: Option<u32>,
+    pub passed_delay_ms: Option<u64>,
     /// Replaces the queue for replies. In AMQP 1.0 that is part of the bare message and stays.
     pub reply_to: Option<ShortStr>,
 }
@@ -36,7 +36,7 @@ impl Edits {
     }
 
     fn rewrite(&self, message: View<'_>) -> Option<Bytes> {
-        let delay = self.passed_delay_ms.map(|ms| -i64::from(ms));
+        let delay = self.passed_delay_ms.map(|ms| 0_i64.saturating_sub_unsigned(ms));
         match message.format {
             Format::Amqp091 => {
                 let mut edit = PropertiesEdit::new(message.properties).ok()?;

@@ -34,7 +34,7 @@ pub struct Options {
     /// The time before which no queue is to deliver it.
     pub delivery_time: Option<Timestamp>,
     /// The time for which exchanges that delay are to keep it. Unit: milliseconds.
-    pub delay_ms: Option<u32>,
+    pub delay_ms: Option<u64>,
     /// Its routing keys beside the first: those in `CC`, then those in `BCC`.
     pub more_keys: Vec<Bytes>,
     /// It has the header `BCC`, which no consumer may see.
@@ -149,16 +149,15 @@ pub(crate) fn routing_keys(header: Option<&FieldValue>) -> Vec<ShortStr> {
     keys.collect()
 }
 
-/// Returns the delay that `x-delay` asks for, as a number of any type or as text. As in RabbitMQ, one beyond 32 bits is no
-/// delay at all. Unit: milliseconds.
-pub(crate) fn delay_ms(delay: &FieldValue) -> Option<u32> {
+/// Returns the delay that `x-delay` asks for, as a number of any type or as text. Unit: milliseconds.
+pub(crate) fn delay_ms(delay: &FieldValue) -> Option<u64> {
     let ms: i64 = match delay {
-        FieldValue::LongStr(text) => str::from_utf8(text).ok()?.parse().ok()?,
-        FieldValue::F32(number) => truncated(f64::from(*number))?,
-        FieldValue::F64(number) => truncated(*number)?,
+        FieldValue::LongStr(text) => truncated(str::from_utf8(text).ok()?.parse().ok()?),
+        FieldValue::F32(number) => truncated(f64::from(*number)),
+        FieldValue::F64(number) => truncated(*number),
         other => other.as_i64()?,
     };
-    u32::try_from(ms).ok().filter(|ms| *ms > 0)
+    u64::try_from(ms).ok().filter(|ms| *ms > 0)
 }
 
 /// Returns an integer of 32 bits if the number fits one, and else one of 64.
@@ -182,8 +181,7 @@ fn delivery_time_of(value: &FieldValue) -> Option<Timestamp> {
     }
 }
 
-#[expect(clippy::as_conversions, clippy::cast_possible_truncation, reason = "the number was found to be in range")]
-fn truncated(number: f64) -> Option<i64> {
-    const BOUND: f64 = 9.0e15;
-    (-BOUND..BOUND).contains(&number).then_some(number as i64)
+#[expect(clippy::as_conversions, clippy::cast_possible_truncation, reason = "the cast saturates")]
+fn truncated(number: f64) -> i64 {
+    number as i64
 }

@@ -79,7 +79,7 @@ impl Stored {
     }
 
     /// Returns the delay that the message asks of exchanges that delay, and marks it as passed. Unit: milliseconds.
-    pub fn take_delay_ms(&mut self) -> Option<u32> {
+    pub fn take_delay_ms(&mut self) -> Option<u64> {
         let delay_ms = self.view().delay_ms()?;
         self.message.properties = Edits { passed_delay_ms: Some(delay_ms), ..Edits::default() }.apply(self.view())?;
         Some(delay_ms)

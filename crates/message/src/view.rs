@@ -123,7 +123,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns how long exchanges that delay are to keep the message. Unit: milliseconds.
-    pub(crate) fn delay_ms(self) -> Option<u32> {
+    pub(crate) fn delay_ms(self) -> Option<u64> {
         match self.format {
             Format::Amqp091 => options::delay_ms(&self.header(DELAY_HEADER.as_bytes())?),
             _ => self.options().ok()?.delay_ms,

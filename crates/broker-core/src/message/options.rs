@@ -15,7 +15,7 @@ pub(crate) struct MessageOptions {
     /// Its routing keys beside the first: those in `CC`, then those in `BCC`.
     pub(crate) more_keys: Vec<Bytes>,
     /// How long exchanges that delay are to delay it. Unit: milliseconds.
-    delay_ms: Option<u32>,
+    delay_ms: Option<u64>,
     /// Who sent it, as it says; the session checks that.
     pub(crate) user_id: Option<ShortStr>,
     /// Set if it has a `JMSXGroupID`.
@@ -57,6 +57,6 @@ pub(crate) fn for_queues(options: &Options) -> EnqueueOptions {
 }
 
 /// Returns the delay for the queues behind an exchange that delays. Unit: milliseconds.
-pub(crate) fn delay(delay_ms: Option<u32>) -> Delay {
-    delay_ms.map_or(Delay::None, |ms| Delay::For(ms.into()))
+pub(crate) fn delay(delay_ms: Option<u64>) -> Delay {
+    delay_ms.map_or(Delay::None, Delay::For)
 }

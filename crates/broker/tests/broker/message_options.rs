@@ -95,7 +95,9 @@ async fn a_delay_counts_at_exchanges_that_delay_and_is_shown_as_passed() {
         (text("250"), Delay::For(250)),
         (FieldValue::F64(10.9), Delay::For(10)),
         (FieldValue::I32(-5), Delay::None),
-        (FieldValue::I64(1 << 32), Delay::None),
+        (FieldValue::I64(1 << 32), Delay::For(1 << 32)),
+        (text("1500.0"), Delay::For(1500)),
+        (text("99999999999999999999"), Delay::For(i64::MAX.cast_unsigned())),
         (FieldValue::Bool(true), Delay::None),
         (text("soon"), Delay::None),
     ] {
