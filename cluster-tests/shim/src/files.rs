@@ -69,7 +69,7 @@ swept!("link", [linkat](from_at: c_int, from: Name, at: c_int, to: Name, flags: 
 swept!("unlink", [unlink, rmdir](path: Name) -> c_int, Target::path(path), -1);
 swept!("unlink", [unlinkat](at: c_int, path: Name, flags: c_int) -> c_int, At(at, path), -1);
 swept!("mkdir", [mkdir](path: Name, mode: mode_t) -> c_int, Target::path(path), -1);
-swept!("stat", [access](path: Name, mode: c_int) -> c_int, Target::path(path), -1);
+swept!("access", [access](path: Name, mode: c_int) -> c_int, Target::path(path), -1);
 swept!("stat", [stat, stat64, lstat, lstat64, statvfs](path: Name, to: *mut c_void) -> c_int, Target::path(path), -1);
 swept!("stat", [fstat, fstat64](file: c_int, to: *mut c_void) -> c_int, Open(file), -1);
 swept!("stat", [statx](at: c_int, path: Name, flags: c_int, mask: c_uint, to: *mut c_void) -> c_int, At(at, path), -1);

@@ -100,7 +100,9 @@ pub(crate) unsafe fn fails(operation: &str, target: impl FnOnce() -> Target) -> 
         let errno = libc::__errno_location();
         let before = *errno;
         let fails = target().resolve().is_some_and(|path| sweep.fails(operation.as_ref(), &path));
-        *errno = if fails { libc::EIO } else { before };
+        // RocksDB takes a refused `access` for a missing file.
+        let error = if operation == "access" { libc::EACCES } else { libc::EIO };
+        *errno = if fails { error } else { before };
         fails
     }
 }

@@ -79,6 +79,8 @@ pub(super) fn open_for_writing(
     }
     let memtables = WriteBufferManager::new_write_buffer_manager(sizes.memory, false);
     let mut rocks = tuning::database(options, &sizes, &memtables, tolerance);
+    // RocksDB takes a refused look at CURRENT for a missing file, and would write an empty database over this one.
+    rocks.create_if_missing(!has_current(path)?);
     if !has_room_for_log(path)? {
         rocks = rocks.get_options_from_string("avoid_flush_during_recovery=true").expect("RocksDB knows the option");
     }
@@ -211,6 +213,11 @@ fn is_locked(path: &Path) -> bool {
     matches!(fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive), Err(Errno::AGAIN | Errno::ACCESS))
 }
 
+fn has_current(path: &Path) -> Result<bool, Error> {
+    let current = path.join(files::CURRENT);
+    current.try_exists().map_err(|e| failed_read(path, &current, &e))
+}
+
 fn has_tables(path: &Path) -> Result<bool, Error> {
     Ok(!files::list(path, &[Kind::Table]).map_err(|e| failed_read(path, path, &e))?.is_empty())
 }
@@ -234,8 +241,7 @@ fn at_start(path: &Path, error: Error) -> Error {
 /// Names a part that every complete database has, if this one lacks it. Refuses a column family that this version does
 /// not know: it belongs to a later one.
 fn lacking_part(path: &Path, rocks: &rocksdb::Options) -> Result<Option<String>, Error> {
-    let current = path.join(files::CURRENT);
-    if !current.try_exists().map_err(|e| failed_read(path, &current, &e))? {
+    if !has_current(path)? {
         return Ok(Some("its file CURRENT".to_owned()));
     }
     let there = list_families(OPEN, path, rocks).map_err(|error| at_start(path, error))?;
@@ -308,6 +314,10 @@ fn other_format(path: &Path, found: String) -> Error {
 fn open_error(path: &Path, error: &rocksdb::Error) -> Error {
     if classify::is_lock_held(error) {
         return Error::Locked { path: path.to_path_buf() };
+    }
+    if classify::is_current_unseen(error) {
+        let advice = "check that the node's user can enter every folder above it";
+        return Error::disk(OPEN, format!("RocksDB was refused access to {}: {advice}", path.display()));
     }
     at_start(path, classify::of_write(OPEN, error))
 }

@@ -113,7 +113,8 @@ impl RocksStore {
         link_files(self.disk.db.path(), &copy).map_err(failed)?;
         let open = || open::open_damaged(&copy, &options, Tolerance::Gaps);
         for table in &damaged {
-            if blank::unshare(&copy, table).map_err(failed)? {
+            let is_there = copy.join(files::name_of(table)).try_exists().map_err(failed)?;
+            if is_there && blank::unshare(&copy, table).map_err(failed)? {
                 blank::blank(&open()?, table).map_err(failed)?;
             }
         }

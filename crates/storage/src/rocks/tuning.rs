@@ -33,7 +33,6 @@ pub(super) fn database(
     // A table with [blank](super::internals::blank) blocks has fewer records than it says.
     let db = db.and_then(|mut db| db.get_options_from_string("compaction_verify_record_count=false"));
     let mut db = db.expect("RocksDB knows the option");
-    db.create_if_missing(true);
     db.create_missing_column_families(true);
     // A torn tail is cut: what was not synced may be lost, what was is a prefix.
     db.set_wal_recovery_mode(DBRecoveryMode::PointInTime);

@@ -388,6 +388,22 @@ fn salvage_reads_an_older_table_of_a_log_beside_a_damaged_one() {
 }
 
 #[test]
+fn salvage_goes_on_without_a_missing_table_of_a_log() {
+    let folder = tempfile::tempdir().unwrap();
+    append(&*open(folder.path()), A, records(1..10, 10));
+    drop(open(folder.path()));
+    for table in files(folder.path(), "sst") {
+        if fs::read(&table).unwrap().windows(4).any(|part| part == b"rlog") {
+            fs::remove_file(table).unwrap();
+        }
+    }
+    let scratch = tempfile::tempdir().unwrap();
+    let store = RocksStore::open_for_salvage(folder.path(), scratch.path(), options()).unwrap();
+    let heads = store.with_blanked_logs(scratch.path(), options()).unwrap().unwrap().readable_heads(A, 0);
+    assert!(heads.records.is_empty() && heads.is_cut_off);
+}
+
+#[test]
 fn a_rebuild_writes_no_blob_file_again_and_its_table_can_be_compacted() {
     let data = tempfile::tempdir().unwrap();
     let folder = damage::store(data.path());

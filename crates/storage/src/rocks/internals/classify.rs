@@ -79,6 +79,11 @@ pub(crate) fn is_lock_held(error: &rocksdb::Error) -> bool {
     ["lock file", "lock hold by current process"].iter().any(|words| error.as_ref().contains(words))
 }
 
+/// Returns whether an open has failed because RocksDB has not found the file CURRENT, which it may not create.
+pub(crate) fn is_current_unseen(error: &rocksdb::Error) -> bool {
+    error.as_ref().contains("create_if_missing is false")
+}
+
 fn unreadable(operation: &'static str, cause: impl ToString) -> Error {
     Error::Unreadable { operation, source: Arc::new(DiskError(cause.to_string())) }
 }
