@@ -31,7 +31,13 @@ impl Lock {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => File::options().write(true).open(path),
             created => created,
         };
-        let file = file.map_err(|error| failed(error, ""))?;
+        let file = file.map_err(|error| {
+            let is_foreign = error.kind() == io::ErrorKind::PermissionDenied && path.is_file();
+            failed(
+                error,
+                if is_foreign { "; it belongs to another user, so delete it once that command has ended" } else { "" },
+            )
+        })?;
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Ok(None),
