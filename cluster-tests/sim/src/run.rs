@@ -222,6 +222,9 @@ impl Run {
         }
         self.disks.iter().for_each(|disk| disk.stall_until(Duration::ZERO));
         self.disks.iter().for_each(|disk| disk.slow_down(Duration::ZERO));
+        if self.plan.faults.iter().any(|(_, fault)| matches!(fault, Fault::FixedLatency { .. })) {
+            self.begin(Fault::FixedLatency { latency: self.plan.latency_max });
+        }
         self.world.drain();
         let deadline = self.sim.elapsed() + CONVERGE;
         let mut unfinished = vec!["nothing was looked at".to_owned()];
