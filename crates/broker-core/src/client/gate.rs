@@ -41,6 +41,9 @@ pub enum Demand {
     Acknowledge,
     /// It settles messages, but has to wait for earlier requests.
     Settle,
+    /// It commits acknowledgements, so it waits for earlier requests, and for those publishes of other sessions that they may not
+    /// overtake.
+    Commit,
     /// It overtakes, as pings and credit do.
     Free,
 }
@@ -197,13 +200,17 @@ impl<T> Gate<T> {
             Demand::Publish { messages, bytes, .. } => client.admit_publish(messages, bytes, &mut self.reservation),
             Demand::Delete => client.admit_publish(1, 0, &mut self.reservation),
             Demand::Declare(count) => client.admit_declarations(count, &mut self.reservation),
-            Demand::Acknowledge if client.unconfirmed.has_any_before(number) => {
+            Demand::Acknowledge | Demand::Commit if client.unconfirmed.has_any_before(number) => {
                 client.retry_in(Duration::MAX);
                 Verdict::Later
             }
-            Demand::Ordered | Demand::Settle | Demand::Close | Demand::Leave | Demand::Acknowledge | Demand::Free => {
-                Verdict::Pass
-            }
+            Demand::Ordered
+            | Demand::Settle
+            | Demand::Close
+            | Demand::Leave
+            | Demand::Acknowledge
+            | Demand::Commit
+            | Demand::Free => Verdict::Pass,
         }
     }
 

@@ -32,6 +32,7 @@ impl Session {
             Request::Settle { disposition: Disposition::Ack | Disposition::Discard, transactional: false, .. } => {
                 Demand::Acknowledge
             }
+            Request::Call(Call::Commit) if !cx.shared.has_own_gate => Demand::Commit,
             Request::PauseDeliveries(_) => Demand::Free,
             Request::Drain => {
                 self.gate.close();

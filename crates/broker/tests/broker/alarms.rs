@@ -1,9 +1,9 @@
 //! Alarms block connections that publish.
 
-use amqp_codec::methods::{channel, connection};
+use amqp_codec::methods::{basic, channel, connection, tx};
 
 use crate::{
-    client::{Client, short},
+    client::{Client, consume, short},
     fake::Fake,
 };
 
@@ -40,6 +40,32 @@ async fn the_first_publish_under_an_alarm_is_taken_and_blocks() {
     broker.set_alarm(None);
     client.expect::<connection::Unblocked>().await;
     assert_eq!(client.declare("q").await.message_count, 1);
+}
+
+#[tokio::test]
+async fn a_committed_acknowledgement_waits_for_a_blocked_publish_on_another_channel() {
+    let (_fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    client.declare("results").await;
+    client.declare("q").await;
+    client.publish("", "q", "task");
+    client.open_channel(2).await;
+    client.send(2, tx::Select {});
+    client.expect::<tx::SelectOk>().await;
+    client.send(2, consume("q", "c"));
+    client.expect::<basic::ConsumeOk>().await;
+    client.expect_delivery().await;
+    broker.set_alarm(Some("low on memory"));
+    client.expect::<connection::Blocked>().await;
+
+    client.publish("", "results", "m");
+    client.send(2, basic::Ack { delivery_tag: 1, multiple: false });
+    client.send(2, tx::Commit {});
+    assert!(client.heard_so_far().await.is_empty());
+    broker.set_alarm(None);
+    client.expect::<connection::Unblocked>().await;
+    client.expect::<tx::CommitOk>().await;
+    assert_eq!(client.declare("results").await.message_count, 1);
 }
 
 #[tokio::test]

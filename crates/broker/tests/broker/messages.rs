@@ -104,7 +104,7 @@ async fn without_a_majority_no_purge_or_deletion_is_proposed() {
         let text = format!(
             "INTERNAL_ERROR - queue 'from' in vhost '/' was not {done}: no majority of its replicas can be reached, try again later"
         );
-        client.expect_channel_error(ReplyCode::InternalError, &text).await;
+        client.expect_connection_error(ReplyCode::InternalError, &text).await;
     }
     assert_eq!(bodies(&broker, queue).await, [b"a"]);
 }

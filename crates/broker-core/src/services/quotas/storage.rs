@@ -94,7 +94,9 @@ impl Storage {
         if self.room() != Room::Full {
             return true;
         }
-        if self.excused + bytes > EXCUSED_BYTES_MAX {
+        // One message may exceed the allowance, or a large result would wait for the acknowledgement behind it for ever.
+        let may_exceed = self.excused < EXCUSED_BYTES_MAX && bytes <= self.limit / 2;
+        if self.excused + bytes > EXCUSED_BYTES_MAX && !may_exceed {
             return false;
         }
         self.excused += bytes;
@@ -147,6 +149,15 @@ mod tests {
         assert!(storage.excuse(2 * EXCUSED_BYTES_MAX));
         storage.measured(1000, 1);
         assert_eq!([storage.excuse(EXCUSED_BYTES_MAX), storage.excuse(1)], [true, false]);
+    }
+
+    #[test]
+    fn one_message_of_up_to_half_the_quota_may_exceed_the_allowance_until_as_much_is_freed() {
+        let mut storage = Storage::new(Quota::parse(b"max-stored-bytes").unwrap(), 1_000_000);
+        storage.measured(2_000_000, 1);
+        assert_eq!([500_001, 500_000, 1].map(|bytes| storage.excuse(bytes)), [false, true, false]);
+        storage.measured(1_500_000, 1);
+        assert!(storage.excuse(500_000));
     }
 
     #[test]
