@@ -58,7 +58,7 @@ table! {
         PatientDelays: "extending delays and consumer timeouts while clocks disagree",
             "After a [wrong clock](disk-and-restart.md#a-wrong-clock) or an outage, a delayed message with a TTL can expire as soon as it is due";
         RetryTimes: "retrying a message at a given time", "`x-opt-delivery-time` in a `modified` outcome has no effect";
-        RoomForMoves: "stopping a move of messages at a queue with `drop-head`", "A full one drops its oldest messages for them";
+        RoomForMoves: "stopping a move or restore of messages at a queue with `drop-head`", "A full one drops its oldest messages for them";
     }
     Requirement::Format(DataFormat::V5) => {
         StoredHold: "holding an upgrade with a command", "Refused. [Use the variable](#hold-an-upgrade)";

@@ -136,7 +136,7 @@ impl MqttConnection {
                 ));
             }
             let once = earlier.flatten().or_else(|| self.session.is_persistent().then(new_forward_id));
-            publish.forward = once.map(|id| Box::new(Forward { queue: None, id: Some(id) }));
+            publish.forward = once.map(|id| Box::new(Forward { id: Some(id), ..Forward::default() }));
             note = once.map(|once| Note::Received(id, Some(Received::InDoubt(once))));
         }
         if note.is_some() && self.session.is_persistent() {

@@ -211,3 +211,32 @@ fn the_time_that_a_consumer_gives_replaces_the_retry_delay_once() {
         assert_eq!((slots(&group.wait(99)).len(), slots(&group.wait(1)).len()), (0, 1));
     }
 }
+
+#[test]
+fn a_message_that_needs_room_counts_delayed_ones_and_no_consumer() {
+    use queue::{Changes, Grouping, TransactionStep};
+
+    // In a queue with groups, the consumer gets nothing before the leader has labelled the messages.
+    let grouping = Some(Box::new(Grouping::default()));
+    for (in_commit, delay) in [(false, Delay::None), (false, Delay::For(9)), (true, Delay::None), (true, Delay::For(9))]
+    {
+        let mut group =
+            Group::with(QueueConfig { max_length: Some(2), grouping: grouping.clone(), ..QueueConfig::default() });
+        group.run(attach(1, prefetch(99)));
+        group.run(wishing(&[after(5)]));
+        let are_taken = [(); 2].map(|()| {
+            let Command::Enqueue(enqueue) = wishing(&[EnqueueOptions { needs_room: true, delay, ..after(0) }]) else {
+                unreachable!()
+            };
+            let command = if in_commit {
+                TransactionStep::Commit(Changes { enqueue, ..Changes::default() }).into()
+            } else {
+                Command::Enqueue(enqueue)
+            };
+            let out = group.entry(&[queue::Chunk { slots: 1, ..chunk(me(), vec![command]) }]);
+            out.replies[0].result == queue::ChunkResult::Applied(vec![Reply::Done])
+        });
+        group.wait(9);
+        assert_eq!((are_taken, group.ready(QUEUE)), ([true, false], 2));
+    }
+}

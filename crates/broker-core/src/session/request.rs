@@ -162,6 +162,8 @@ pub struct Forward {
     pub queue: Option<ShortStr>,
     /// Set to have queues skip the message if they have taken it before. Needs data format 3.
     pub id: Option<ForwardId>,
+    /// Set to have a full queue refuse the message instead of dropping another. Needs data format 6.
+    pub needs_room: bool,
 }
 
 /// Identifies a message however often it is forwarded.

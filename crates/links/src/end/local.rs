@@ -216,7 +216,7 @@ impl Requests for Local {
             body: body.into(),
             confirm_seq: Some(self.published),
             transactional: false,
-            forward: Some(Box::new(Forward { queue, id })),
+            forward: Some(Box::new(Forward { queue, id, needs_room: false })),
         }));
     }
 

@@ -59,10 +59,24 @@ impl Queue {
             }
             return;
         }
+        if options.needs_room
+            && self.drops_head()
+            && let Admission::Checked(rejected) = admission
+        {
+            for message in pieces.flat_map(one_by_one) {
+                if self.can_keep(1, message.bytes()) {
+                    self.enqueue(std::iter::once(message), options, Admission::Reserved, work);
+                } else {
+                    rejected.push(SlotRange { first: message.first_slot, count: 1 });
+                    self.reject(&message, work);
+                }
+            }
+            return;
+        }
         let Some(key) = options.key.filter(|_| self.config.deduplication.is_some()) else {
             return self.add(pieces, options, &mut admission, work);
         };
-        for message in pieces.flat_map(|piece| (0..piece.count).map(move |at| piece.part(at, 1))) {
+        for message in pieces.flat_map(one_by_one) {
             if self.is_catching_up() && self.has_keys_of_messages() && self.has_key(key, work.now) {
                 // The message with that key may be one of those that are leaving.
                 self.catch_up_now(work);
@@ -121,7 +135,7 @@ impl Queue {
         }
         for piece in pieces {
             if is_limited
-                && (self.config.overflow != Overflow::DropHead || options.needs_room)
+                && self.config.overflow != Overflow::DropHead
                 && let Admission::Checked(rejected) = admission
             {
                 self.admit(&piece, work, rejected);
@@ -184,4 +198,8 @@ impl Queue {
         self.serve(work);
         self.expire(&mut Budget::unlimited(), work);
     }
+}
+
+fn one_by_one(piece: Piece<'_>) -> impl Iterator<Item = Piece<'_>> {
+    (0..piece.count).map(move |at| piece.part(at, 1))
 }

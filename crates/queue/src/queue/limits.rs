@@ -17,9 +17,26 @@ impl Queue {
         self.config.max_length.is_some() || self.config.max_length_bytes.is_some()
     }
 
+    /// Returns whether the queue has a limit, and drops its oldest messages beyond it.
+    pub(super) fn drops_head(&self) -> bool {
+        self.is_limited() && self.config.overflow == Overflow::DropHead
+    }
+
+    /// Returns whether that many more messages and bytes fit beside all that are ready or will be. Consumers make no room here,
+    /// since they may want none of them.
+    pub(super) fn can_keep(&self, messages: u64, bytes: u64) -> bool {
+        let stats = self.stats();
+        let reserved = self.prepared.as_ref().map_or((0, 0), |it| (it.reserved_messages, it.reserved_bytes));
+        let returning_bytes = if self.returning() > 0 { stats.unacked_bytes } else { 0 };
+        let messages = messages + stats.ready + stats.delayed + reserved.0;
+        let bytes = bytes + stats.ready_bytes + stats.delayed_bytes + reserved.1 + returning_bytes;
+        self.config.max_length.is_none_or(|max| messages <= max)
+            && self.config.max_length_bytes.is_none_or(|max| bytes <= max)
+    }
+
     /// Drops the oldest messages, of the lowest priority first, as long as the queue is longer than it may be.
     pub(crate) fn drop_overflow(&mut self, work: &mut Work<'_>) {
-        if !self.is_limited() || self.config.overflow != Overflow::DropHead || !self.is_over() {
+        if !self.drops_head() || !self.is_over() {
             return;
         }
         self.serve(work);
@@ -28,7 +45,7 @@ impl Queue {
             return;
         }
         while work.budget.has_some() && self.is_over() {
-            let (length, _) = self.ready_length();
+            let (length, _) = self.length();
             let Queue { lanes, declined, index, letters, counters, config, .. } = self;
             let labelled = index.as_mut().map(|index| &mut index.ready);
             let lanes = labelled.filter(|labelled| labelled.is_dropped_before(lanes)).unwrap_or(lanes);
@@ -50,7 +67,7 @@ impl Queue {
         let mut from = 0;
         while from < piece.count {
             let left = piece.count - from;
-            let taken_at_once = if self.delivers_after_labels() && !self.exceeds(self.length()) {
+            let taken_at_once = if self.delivers_after_labels() && !self.is_over() {
                 self.spare_capacity(left.into())
             } else {
                 self.next_capacity().min(left.into())
@@ -74,7 +91,7 @@ impl Queue {
         }
     }
 
-    fn reject(&mut self, piece: &Piece<'_>, work: &mut Work<'_>) {
+    pub(super) fn reject(&mut self, piece: &Piece<'_>, work: &mut Work<'_>) {
         self.counters.rejected += u64::from(piece.count);
         if self.config.overflow == Overflow::RejectPublishDlx {
             bury(&mut self.letters, &self.config, &Portion::Piece(piece), DeathReason::MaxLength, work);
@@ -83,8 +100,8 @@ impl Queue {
         }
     }
 
-    /// The ready messages that count against the limits, and the bytes of their bodies.
-    fn ready_length(&self) -> (u64, u64) {
+    /// The length that counts against the limits: messages, and the bytes of their bodies.
+    fn length(&self) -> (u64, u64) {
         let (mut messages, mut bytes) = (0, 0);
         for lanes in self.all_lanes() {
             messages += lanes.messages();
@@ -96,12 +113,10 @@ impl Queue {
             bytes -=
                 self.lanes.bytes().div_ceil(self.lanes.messages()).saturating_mul(expected).min(self.lanes.bytes());
         }
-        (messages, bytes)
-    }
-
-    /// The length that decides whether there is room for more messages.
-    fn length(&self) -> (u64, u64) {
-        let (mut messages, mut bytes) = self.ready_length();
+        // Only what can be dropped may make for drops.
+        if self.config.overflow == Overflow::DropHead {
+            return (messages, bytes);
+        }
         if let Some(prepared) = &self.prepared {
             messages += prepared.reserved_messages;
             bytes += prepared.reserved_bytes;
@@ -146,7 +161,7 @@ impl Queue {
 
     /// Returns whether the messages of prepared transactions fit, without those that consumers could take at once.
     pub(super) fn has_room_for_reserved(&self) -> bool {
-        let Some(prepared) = self.prepared.as_ref().filter(|_| self.exceeds(self.length())) else { return true };
+        let Some(prepared) = self.prepared.as_ref().filter(|_| self.is_over()) else { return true };
         let taken = if self.delivers_at_once() {
             self.capacity_up_to(prepared.reserved_messages)
         } else if self.delivers_after_labels() {
@@ -165,11 +180,7 @@ impl Queue {
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        // Only what can be dropped may make for drops.
-        self.exceeds(if self.config.overflow == Overflow::DropHead { self.ready_length() } else { self.length() })
-    }
-
-    fn exceeds(&self, (length, bytes): (u64, u64)) -> bool {
+        let (length, bytes) = self.length();
         self.config.max_length.is_some_and(|max| length > max)
             || self.config.max_length_bytes.is_some_and(|max| bytes > max)
     }

@@ -9,7 +9,7 @@ use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Verdict, Work};
-use crate::{Overflow, SettlementKind, held::Taken, number, transactions::StagedRun};
+use crate::{SettlementKind, held::Taken, number, transactions::StagedRun};
 
 /// A consumer, and the first delivery number of its lock.
 pub(crate) type LockKey = (ConsumerKey, u64);
@@ -45,16 +45,25 @@ impl Prepared {
 impl Queue {
     /// Keeps room for the runs that need it, and marks those. Returns false, and keeps none, if they do not all fit.
     pub(crate) fn reserve(&mut self, runs: &mut [StagedRun], work: &mut Work<'_>) -> bool {
-        let mut needs_room = self.config.overflow != Overflow::DropHead;
+        let mut needs_room = false;
         for run in runs.iter_mut() {
             // Snapshots do not have this option.
             needs_room |= std::mem::take(&mut run.options.needs_room);
         }
-        if !self.is_limited() || !needs_room {
+        if !self.is_limited() || (self.drops_head() && !needs_room) {
             return true;
         }
         let messages = runs.iter().map(|run| number::count(run.sizes.len())).sum();
-        self.catch_up_for(messages, runs.iter().map(|run| run.reference().bytes).sum(), work);
+        let bytes = runs.iter().map(|run| run.reference().bytes).sum();
+        if self.drops_head() {
+            let fits = self.can_keep(messages, bytes);
+            for run in runs {
+                run.is_reserved = fits;
+                self.add_reserved(run);
+            }
+            return fits;
+        }
+        self.catch_up_for(messages, bytes, work);
         self.serve(work);
         let deduplicates = self.config.deduplication.is_some() && work.format.has(Capability::EqualKeysInCommit);
         let mut keys = BTreeSet::new();

@@ -39,6 +39,7 @@ impl Broker {
         if let Some(reason) = client.connection.client().services.alarm() {
             return Err(ClientError::Blocked(reason));
         }
+        let needs_room = self.read_metadata().has(Capability::RoomForMoves);
         for Stored { format, message: MessageRecord { exchange, routing_key, properties, body }, .. } in messages {
             let id = Some(ForwardId { position: first.position.saturating_add(client.last_publish), ..first });
             client.last_publish += 1;
@@ -51,7 +52,7 @@ impl Broker {
                 body: body.into(),
                 confirm_seq: Some(client.last_publish),
                 transactional: false,
-                forward: Some(Box::new(Forward { queue: Some(queue.clone()), id })),
+                forward: Some(Box::new(Forward { queue: Some(queue.clone()), id, needs_room })),
             }));
         }
         client.wait(|client| (client.results.confirms >= client.last_publish).then_some(())).await?;

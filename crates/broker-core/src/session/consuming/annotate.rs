@@ -52,9 +52,10 @@ impl Consuming {
             let mut stored = Stored::decode(record).map_err(|_| Failure::unreadable())?;
             cx.shared.client.follow_quotas();
             let before = cx.shared.client.charged_property_bytes(stored.message.properties.len());
-            let asked = stored.annotate(annotations).and_then(|()| annotations.delivery_time());
-            let asked = asked.map_err(|invalid| Failure::precondition(invalid.to_string()))?;
-            let retry_at = asked.filter(|_| cx.shared.client.services.metadata().read().has(Capability::RetryTimes));
+            let has_retry_times = cx.shared.client.services.metadata().read().has(Capability::RetryTimes);
+            let retry_at = if has_retry_times { annotations.delivery_time() } else { Ok(None) };
+            let retry_at = stored.annotate(annotations).and(retry_at);
+            let retry_at = retry_at.map_err(|invalid| Failure::precondition(invalid.to_string()))?;
             let added = cx.shared.client.charged_property_bytes(stored.message.properties.len()).saturating_sub(before);
             cx.shared.client.admit_growth(added, place.queue)?;
             let senders = cx.shared.client.services.senders();

@@ -190,6 +190,7 @@ impl Publishing {
         };
         let is_qos0 =
             publish.format == message::Format::Mqtt && publish.confirm_seq.is_none() && !publish.transactional;
+        let needs_room = publish.forward.as_ref().is_some_and(|forward| forward.needs_room);
         for part in &route.parts {
             let chunk = endpoint.chunk(cx.shared, part.group);
             if !keys.is_empty() {
@@ -200,7 +201,7 @@ impl Publishing {
             let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
             let targets = part.runs(*asks).map(|(queue, options)| {
                 let key = keys.binary_search_by_key(&queue, |(queue, _)| *queue).ok().map(|at| keys[at].1);
-                (queue, EnqueueOptions { key, is_qos0, ..options })
+                (queue, EnqueueOptions { key, is_qos0, needs_room, ..options })
             });
             let (slot, bytes) = chunk.publish(part, &record, &meta, targets, id);
             if property_bytes > 0 {
