@@ -102,7 +102,7 @@ async fn without_a_majority_no_purge_or_deletion_is_proposed() {
     deleter.send(1, Delete { queue: short("from"), ..Default::default() });
     for (mut client, done) in [(purger, "purged"), (deleter, "deleted")] {
         let text = format!(
-            "INTERNAL_ERROR - queue 'from' in vhost '/' was not {done}: no majority of its replicas can be reached, try again later"
+            "queue 'from' in vhost '/' was not {done}: no majority of its replicas can be reached, try again later"
         );
         client.expect_connection_error(ReplyCode::InternalError, &text).await;
     }
