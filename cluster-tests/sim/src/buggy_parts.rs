@@ -226,6 +226,10 @@ impl Groups for BuggyGroups {
         self.replication.is_available(group)
     }
 
+    fn lacks_majority(&self, group: GroupId) -> bool {
+        self.replication.lacks_majority(group)
+    }
+
     fn message_rate(&self, group: GroupId) -> Option<u64> {
         self.replication.message_rate(group)
     }

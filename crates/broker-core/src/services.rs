@@ -157,7 +157,7 @@ impl Services {
     /// Returns whether a group is known to have no majority. A purge or deletion is not proposed then: it would wait in a log,
     /// and destroy messages long after its client was told that it had failed.
     pub(crate) fn lacks_majority(&self, group: GroupId) -> bool {
-        group.local_node().is_none() && !self.groups().is_available(group)
+        group.local_node().is_none() && self.groups().lacks_majority(group)
     }
 
     /// Returns the settings.

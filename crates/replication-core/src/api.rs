@@ -86,6 +86,12 @@ pub trait Groups: Send + Sync + 'static {
         true
     }
 
+    /// Returns whether a majority of a group's voters is known to be lost. A group that is being created, or whose voters this
+    /// node is still dialling, is not [available](Self::is_available), and does not lack a majority either.
+    fn lacks_majority(&self, _group: GroupId) -> bool {
+        false
+    }
+
     /// Returns the messages per second that a group has taken recently; `None` when this node has no replica of it.
     fn message_rate(&self, _group: GroupId) -> Option<u64> {
         None

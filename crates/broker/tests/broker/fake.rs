@@ -608,8 +608,8 @@ impl Groups for Fake {
         Some(3)
     }
 
-    fn is_available(&self, _: GroupId) -> bool {
-        !self.state.lock().lacks_majority
+    fn lacks_majority(&self, _: GroupId) -> bool {
+        self.state.lock().lacks_majority
     }
 
     fn is_node_up(&self, node: NodeId) -> bool {

@@ -64,6 +64,11 @@ impl Groups for Host {
         self.members.has_majority(group, |node| self.is_node_up(node))
     }
 
+    fn lacks_majority(&self, group: GroupId) -> bool {
+        let is_left = |node: NodeId| node == self.node || !self.liveness.is_lost(node);
+        self.members.has_majority(group, |_| true) && !self.members.has_majority(group, is_left)
+    }
+
     fn message_rate(&self, group: GroupId) -> Option<u64> {
         self.rates.lock().get(&group).copied()
     }

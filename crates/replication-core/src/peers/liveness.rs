@@ -16,6 +16,9 @@ use crate::{peers::Down, peers::announcement::Announcement};
 /// A running peer dials this node at least twice within this time once this node listens.
 const DIALS_IN_WITHIN: Duration = Duration::from_secs(1);
 
+/// A link that breaks between two running nodes is up again within this time.
+const RECONNECTS_WITHIN: Duration = Duration::from_secs(3);
+
 /// What this node knows of one peer.
 #[derive(Clone, Debug)]
 struct Peer {
@@ -199,6 +202,11 @@ impl Liveness {
             Some(peer) if peer.is_gone() || peer.down_since.elapsed() > grace => Verdict::Gone,
             Some(_) | None => Verdict::Unknown,
         }
+    }
+
+    /// Returns whether a peer's process is gone, or the peer has been silent for longer than it takes to connect.
+    pub(crate) fn is_lost(&self, node: NodeId) -> bool {
+        self.verdict(node, Duration::MAX) == Verdict::Gone || self.silent_for(node) > RECONNECTS_WITHIN
     }
 
     /// Returns for how long the link to a node has been down; `None` when it is up, or was never tried.

@@ -27,6 +27,7 @@ impl Groups for Replication {
         fn group_of(address: GroupId, queue: QueueId) -> GroupId;
         fn submit_as_leader(group: GroupId, term: u64, session: SessionId, token: u64, command: Command);
         fn is_available(group: GroupId) -> bool;
+        fn lacks_majority(group: GroupId) -> bool;
         fn message_rate(group: GroupId) -> Option<u64>;
         fn leader_name(group: GroupId) -> Option<String>;
         fn replica_names(group: GroupId) -> Vec<String>;

@@ -183,3 +183,24 @@ fn after_a_founding_a_peer_counts_as_older_until_it_reports_its_level() {
     liveness.seen(PEER, 8, at(Level::OWN));
     assert!(!is_older(LONG));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_is_still_being_dialled_is_not_lost() {
+    let liveness = Liveness::default();
+    assert!(!liveness.is_lost(PEER), "this node has just started");
+    liveness.down(PEER, Down::Refused);
+    tokio::time::advance(LONG).await;
+    assert!(liveness.is_lost(PEER));
+
+    liveness.seen(PEER, 7, at(Level::OWN));
+    assert!(!liveness.is_lost(PEER), "it has dialled in, and the link to it is on its way");
+    liveness.up(PEER, 7, at(Level::OWN));
+    liveness.down(PEER, Down::Unreachable);
+    assert!(!liveness.is_lost(PEER));
+    tokio::time::advance(RECONNECTS_WITHIN * 2).await;
+    assert!(liveness.is_lost(PEER));
+
+    liveness.up(PEER, 8, at(Level::OWN));
+    liveness.down(PEER, Down::Refused);
+    assert!(liveness.is_lost(PEER), "its process has ended");
+}
