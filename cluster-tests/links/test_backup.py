@@ -4,6 +4,7 @@ import copy
 import itertools
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -17,6 +18,8 @@ GOLDEN = Path(__file__).with_name("format-1.backup")
 # The same by 898aa8d8 with --skip-unavailable, while the only replica of the queue `dead` was down.
 INCOMPLETE = GOLDEN.with_name("format-2.backup")
 JOBS = 200
+# The first offset after a restore.
+RESTORED = 8 << 44
 
 
 def output(done):
@@ -84,6 +87,27 @@ def test_a_cluster_is_restored_and_outlives_its_first_node(near, new_cluster, tm
         # A node that has lost its disk joins the others.
         (cluster.folder / "n1").rename(tmp_path / "lost")
         assert "is running at" in output(cluster.restore(GOLDEN, "--only-on", "n1"))
+
+
+def test_a_restored_node_waits_for_a_second_and_gives_out_no_offset_again(near, tmp_path):
+    near.queue("older", queue_type="stream")
+    near.send("older", range(2))
+    output(near.broker.ctl("backup", "create", tmp_path / "file"))
+    cluster = Cluster(tmp_path, 2)
+    assert "when a second node has copied" in output(cluster.restore(tmp_path / "file"))
+    try:
+        cluster.launch("n1")
+        until(lambda: "clients wait until another node has copied it" in (tmp_path / "n1.log").read_text())
+        assert "serving clients" not in (tmp_path / "n1.log").read_text()
+        cluster.start()
+        site = moved(near, cluster)
+        site.queue("newer", queue_type="stream")
+        for stream, expected in ("older", [0, 1, RESTORED]), ("newer", [RESTORED]):
+            site.send(stream, [2])
+            messages = site.take(stream, len(expected), stream_offset="first")
+            assert [one.properties.headers["x-stream-offset"] for one in messages] == expected
+    finally:
+        cluster.kill()
 
 
 def check_golden(cluster):
@@ -163,10 +187,7 @@ def test_one_queue_is_restored_once_however_often_the_command_runs(near, tmp_pat
     near.queue("ü/q", "x", "key")
     near.send("key", range(4500), "x", user_id="guest")
     near.queue("later")
-    with near.channel() as channel:
-        channel.exchange_declare("delay", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
-        channel.queue_bind("later", "delay")
-    near.send("", [1], "delay", headers={"x-delay": 900_000})
+    near.send("later", [1], headers={"x-opt-delivery-time": int(time.time() * 1000) + 900_000})
     output(near.broker.ctl("backup", "create", tmp_path / "file"))
     for _ in range(2):
         with near.channel() as channel:

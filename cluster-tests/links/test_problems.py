@@ -188,7 +188,11 @@ def test_the_problems_of_one_node_are_seen_from_another(new_cluster):
     with new_cluster(3, "listen.connections_max = 20") as cluster:
         site, last = Site(cluster), nodes(cluster)[-1]
         until(lambda: not last.api("GET", "quorate/problems")["unchecked_nodes"])
-        site.queue("q", dead_letter_exchange="nowhere", max_length=1, overflow="reject-publish")
+        dropping = {"dead_letter_exchange": "nowhere", "dead_letter_strategy": "at-most-once"}
+        site.queue("q", max_length=1, overflow="reject-publish", **dropping)
+        site.queue("keeps", dead_letter_exchange="nowhere", message_ttl=0)
+        site.send("keeps", [0, 1])
+        assert problem(last, "messages_parked", "2 parked messages")["object"]["name"] == "keeps"
         with site.channel() as channel:
             channel.confirm_delivery()
             channel.basic_publish("", "q", b"")
@@ -447,10 +451,13 @@ def test_what_is_overdue_is_a_problem(new_cluster, tmp_path):
         cluster.ctl("disks", "scrub", "--wait").check_returncode()
         site.queue("q")
         site.send("q", [0])
+        site.queue("mqtt-subscription-pumpqos1")
+        site.send("mqtt-subscription-pumpqos1", [0])
         with site.channel() as channel:
             consume(channel, "slow")
             orders.clock_offset = 15 * DAY_NS
             assert problem(cluster, "queue_stuck", "15 days old")["object"]["name"] == "q"
+        assert problem(cluster, "session_idle", "15 days old")["object"]["name"] == "mqtt-subscription-pumpqos1"
         problem(cluster, "backup_overdue", "15 days old")
         problem(cluster, "scrub_overdue", "15 days")
 

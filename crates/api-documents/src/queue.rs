@@ -100,7 +100,7 @@ pub enum DeliveryLimit {
     Count(u32),
 }
 
-/// Accounts for every message since a queue was declared: `published` is the sum of all other counts.
+/// Accounts for every message since a queue was declared: `published` is the sum of `consumed`, `held` and `discarded`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fates {
     /// The messages that the queue has accepted, including the dead letters of other queues.
@@ -111,6 +111,9 @@ pub struct Fates {
     pub held: u64,
     /// The others.
     pub discarded: Discarded,
+    /// Those of the discarded ones that the queue still keeps, since they have nowhere to go.
+    #[serde(default)]
+    pub parked: u64,
 }
 
 /// The messages that have left a queue unconsumed, by reason. The first four become dead letters if it has an exchange for them.
@@ -181,6 +184,9 @@ pub struct QueueStatistics {
     pub messages_dlx: u64,
     /// Their size.
     pub message_bytes_dlx: u64,
+    /// Those of them that have nowhere to go.
+    #[serde(default)]
+    pub messages_parked: u64,
     /// The fate of all its messages; `None` for a stream, and while only an older version reports on the queue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message_fates: Option<Fates>,

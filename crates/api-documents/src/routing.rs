@@ -27,6 +27,9 @@ pub struct Exchange {
     /// The policy that applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<String>,
+    /// The messages that an `x-delayed-message` exchange holds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub messages_delayed: Option<u64>,
     /// The messages that it has received and routed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message_stats: Option<Counters>,

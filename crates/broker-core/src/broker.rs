@@ -15,6 +15,7 @@ mod messages;
 mod queue_warnings;
 mod quotas;
 mod rights;
+mod stored_sessions;
 mod streams;
 pub(crate) mod super_streams;
 mod watches;
@@ -100,8 +101,18 @@ impl Broker {
         let senders = Arc::clone(self.services.senders());
         let quotas = Arc::clone(self.services.quotas());
         let barrier = Arc::clone(self.services.metadata_barrier());
-        let is_first =
-            self.services.attach(Backend { groups, metadata, barrier, counts, tables, senders, registry, quotas });
+        let deduplicating = Arc::clone(self.services.deduplicating());
+        let is_first = self.services.attach(Backend {
+            groups,
+            metadata,
+            barrier,
+            counts,
+            tables,
+            deduplicating,
+            senders,
+            registry,
+            quotas,
+        });
         debug_assert!(is_first, "a broker is attached once");
         metrics::start();
         let machine = self.services.metadata().read();
@@ -232,6 +243,17 @@ impl Sessions for Broker {
 
     fn labels_wanted(&self, group: GroupId, queue: QueueId) {
         self.labellers.wake(&self.services, group, queue);
+    }
+
+    fn purged_late(&self, queue: QueueId, messages: u64) {
+        let name_of = |queue: &metadata::Queue| (queue.vhost.clone(), queue.name.clone());
+        let Some((vhost, name)) = self.read_metadata().queue_by_id(queue).map(name_of) else { return };
+        warn!(%vhost, queue = %name, messages, "a purge that had timed out has taken effect");
+        self.services.tell("queue.purged_late", |fields| {
+            fields.text("name", &name);
+            fields.text("vhost", &vhost);
+            fields.number("messages", i64::try_from(messages).unwrap_or(i64::MAX));
+        });
     }
 
     fn messages_dropped(&self, queue: QueueId, reason: DeathReason, count: u64) {

@@ -9,6 +9,7 @@
 //! numbers that it has.
 
 mod forward;
+mod parked;
 mod pending;
 mod retry;
 mod router;
@@ -97,13 +98,15 @@ impl Inbox {
             for input in inputs {
                 worker.take(backend, input);
             }
+            // A letter that is parked now may have missed a binding that comes right after its routing.
+            self.has_retries.store(true, Ordering::Release);
             worker.forward(backend, &mut slice);
             for queue in worker.take_unchecked() {
                 self.check_metadata(backend, queue);
             }
             worker.retry(backend, Instant::now());
             let due = worker.next_retry();
-            self.has_retries.store(due.is_some(), Ordering::Release);
+            self.has_retries.store(worker.awaits_topology(), Ordering::Release);
             if worker.can_forward() || slice.is_over() {
                 slice.pass().await;
             } else if !self.has_any() {

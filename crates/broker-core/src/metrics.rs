@@ -280,6 +280,11 @@ pub(crate) fn messages_dropped(reason: DeathReason, is_quorum: bool, count: u64)
     }
 }
 
+/// Counts a delayed message that has no queue when it is due.
+pub(crate) fn unroutable_when_due() {
+    counter!(UNROUTABLE).increment(1);
+}
+
 fn count_by_origin(name: &'static str, is_quorum: bool, strategy: &'static str, count: u64) {
     let queue_type = if is_quorum { "rabbit_quorum_queue" } else { "rabbit_classic_queue" };
     counter!(name, "queue_type" => queue_type, "dead_letter_strategy" => strategy).increment(count);

@@ -9,7 +9,7 @@ mod admission;
 pub(crate) mod announcer;
 pub(crate) mod attempts;
 pub(crate) mod backend;
-mod deduplicating;
+pub(crate) mod deduplicating;
 mod deleted_queues;
 pub(crate) mod external;
 mod group_warnings;
@@ -83,7 +83,7 @@ pub(crate) struct Services {
     ahead: Arc<Semaphore>,
     metadata_barrier: Arc<MetadataBarrier>,
     deleted_queues: DeletedQueues,
-    deduplicating: DeduplicatingQueues,
+    deduplicating: Arc<DeduplicatingQueues>,
     group_warnings: GroupWarnings,
     logins: Arc<Logins>,
     attempts: Attempts,
@@ -119,7 +119,7 @@ impl Services {
             ahead: Arc::new(Semaphore::new(DECLARATIONS_AHEAD_MAX)),
             metadata_barrier: Arc::default(),
             deleted_queues: DeletedQueues::default(),
-            deduplicating: DeduplicatingQueues::default(),
+            deduplicating: Arc::default(),
             group_warnings: GroupWarnings::default(),
             logins: Arc::default(),
             attempts: Attempts::default(),
@@ -201,7 +201,7 @@ impl Services {
     }
 
     /// Returns the queues that drop duplicates.
-    pub(crate) fn deduplicating(&self) -> &DeduplicatingQueues {
+    pub(crate) fn deduplicating(&self) -> &Arc<DeduplicatingQueues> {
         &self.deduplicating
     }
 

@@ -59,6 +59,11 @@ table! {
             "After a [wrong clock](disk-and-restart.md#a-wrong-clock) or an outage, a delayed message with a TTL can expire as soon as it is due";
         RetryTimes: "retrying a message at a given time", "`x-opt-delivery-time` in a `modified` outcome has no effect";
         RoomForMoves: "stopping a move or restore of messages at a queue with `drop-head`", "A full one drops its oldest messages for them";
+        Parking: "parking messages", "Dead letters that cannot be delivered, and messages at the default delivery limit, are dropped";
+        FairBlame: "counting a lost connection only against a consumer's oldest message", "It counts as a failed delivery of all that the consumer holds";
+        RoutingWhenDue: "routing a delayed message when it is due", "An `x-delayed-message` exchange routes it at once, and it waits in its queues";
+        LastingSessions: "lifting the default expiry of stored MQTT sessions", "One whose client has not connected since the upgrade ends after a day";
+        OffsetFloor: "starting new streams above the offsets from before a restore", "They start at 0";
     }
     Requirement::Format(DataFormat::V5) => {
         StoredHold: "holding an upgrade with a command", "Refused. [Use the variable](#hold-an-upgrade)";

@@ -153,12 +153,24 @@ impl Statistics {
         (state.ready_trail.value(), state.ready_trail.growth())
     }
 
-    /// Returns the queues that have consumers and a message above an age, each with that age. Unit: seconds.
-    pub(crate) fn queues_older_than(&self, age_s: u64) -> Vec<(QueueId, u64)> {
+    /// Returns the queues with or without consumers that have a message above an age, each with that age. Unit: seconds.
+    pub(crate) fn queues_older_than(&self, age_s: u64, has_consumers: bool) -> Vec<(QueueId, u64)> {
         let state = self.state.read();
-        let consumed = state.queues.iter().filter(|(_, entry)| entry.levels.consumers > 0 && !entry.is_stream);
-        consumed
+        let queues = state.queues.iter().filter(|(_, entry)| !entry.is_stream);
+        queues
+            .filter(|(_, entry)| (entry.levels.consumers > 0) == has_consumers)
             .filter_map(|(queue, entry)| Some((*queue, entry.levels.head_age().filter(|age| *age > age_s)?)))
+            .collect()
+    }
+
+    /// Returns the queues that have parked messages, each with their number.
+    pub(crate) fn queues_with_parked(&self) -> Vec<(QueueId, u64)> {
+        let state = self.state.read();
+        state
+            .queues
+            .iter()
+            .map(|(queue, entry)| (*queue, entry.levels.parked))
+            .filter(|(_, parked)| *parked > 0)
             .collect()
     }
 

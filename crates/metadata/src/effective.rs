@@ -40,8 +40,8 @@ pub struct QueueSettings {
     /// How dead messages are forwarded. At-least-once only where there is a dead letter exchange and `overflow` rejects
     /// new messages.
     pub dead_letter_strategy: DeadLetterStrategy,
-    /// Set if at-least-once is requested but not in force.
-    pub dead_letter_fallback: Option<DeadLetterFallback>,
+    /// Set if at-least-once is requested, but there is no dead letter exchange.
+    pub lacks_dead_letter_exchange: bool,
     /// The highest priority of a message, where an argument or a policy sets it.
     pub max_priority: Option<u8>,
     /// Set if `max_priority` comes from a policy, and so may change while messages wait.
@@ -53,6 +53,8 @@ pub struct QueueSettings {
     /// Most deliveries of a message that may fail. `None`: no limit. Queues that were declared `quorum` have 20 unless
     /// something else is set.
     pub delivery_limit: Option<u32>,
+    /// Set if that limit is the default, which no argument or policy has chosen.
+    pub is_default_delivery_limit: bool,
     /// How long returned messages wait before they are delivered again; `None`: not at all.
     pub delayed_retry: Option<DelayedRetry>,
     /// How duplicates are recognised. It takes effect with data format 4.
@@ -95,22 +97,15 @@ pub enum Overflow {
 }
 
 /// How surely dead messages reach the queues that they are forwarded to.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DeadLetterStrategy {
-    /// A dead message leaves its queue at once, and may be lost on the way.
+    /// A dead message that cannot be delivered is parked in its queue. Before data format 6 it is dropped.
     #[default]
+    Park,
+    /// A dead message that cannot be delivered is dropped.
     AtMostOnce,
     /// A dead message stays in its queue until the target queues have confirmed it.
     AtLeastOnce,
-}
-
-/// The reason why a queue that requests at-least-once dead lettering does not get it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DeadLetterFallback {
-    /// The queue has no dead letter exchange.
-    NoExchange,
-    /// Its overflow is `drop-head`. Waiting dead letters count against its length, so it must reject new messages when full.
-    DropHead,
 }
 
 /// How long returned messages wait: `min_ms` times the number of deliveries that failed (at least once), at most

@@ -25,6 +25,7 @@ mod exchange;
 mod exchange_arguments;
 mod format;
 mod history;
+mod holding;
 mod limits;
 mod look_around;
 mod machine;
@@ -59,8 +60,8 @@ pub use command::{
     Unbind, VhostDefaults,
 };
 pub use effective::{
-    DeadLetterFallback, DeadLetterStrategy, Deduplication, DelayedRetry, DelayedRetryKind, ExchangeSettings, GroupKey,
-    KeySource, LeaderLocator, MessageGroups, Overflow, QueueSettings, RABBITMQ_CLASSIC,
+    DeadLetterStrategy, Deduplication, DelayedRetry, DelayedRetryKind, ExchangeSettings, GroupKey, KeySource,
+    LeaderLocator, MessageGroups, Overflow, QueueSettings, RABBITMQ_CLASSIC,
 };
 pub use event::Event;
 pub use exchange::{Exchange, ExchangeKind};

@@ -64,7 +64,7 @@ pub struct Queue {
     pub home: Home,
     /// When it was declared.
     pub created_at: Timestamp,
-    /// Whether the queue keeps the messages of the `x-recent-history` exchange whose name it has. Clients cannot name
+    /// Whether the queue keeps the history or the delayed messages of the exchange whose name it has. Clients cannot name
     /// such a queue.
     pub is_history: bool,
 }

@@ -4,6 +4,7 @@
 mod one_queue;
 mod opener;
 mod promotion;
+pub(crate) mod replicas;
 mod restore;
 mod salvage;
 mod source;
@@ -57,14 +58,18 @@ fn verify(path: &Path, keys: &Keys, lists: bool) -> Result<()> {
     let (mut contents, mut depths) = (Contents::open(source::open(path, keys)?.0)?, Vec::new());
     let totals = contents.read_shards(clock::now(), &mut |_, part| {
         if let (Part::State(queues), true) = (part, lists) {
-            depths.extend(
-                queues.queues().filter_map(|id| queues.stats(id).map(|stats| (id, stats.ready + stats.delayed))),
-            );
+            depths.extend(queues.queues().filter_map(|id| {
+                queues.stats(id).map(|stats| (id, stats.ready + stats.delayed + stats.dead_letters.parked))
+            }));
         }
         Ok(())
     })?;
     let row = |(id, depth): (_, u64)| {
-        let queue = contents.metadata.queue_by_id(id).filter(|queue| !queue.is_history)?;
+        let queue = contents
+            .metadata
+            .queue_by_id(id)
+            .filter(|queue| !queue.is_history || contents.metadata.is_holding(queue))?;
+        let kind = if queue.is_history { "exchange" } else { queue.type_name() };
         let [vhost, name] = [&queue.vhost, &queue.name].map(|name| name.to_string().escape_debug().to_string());
         let is_left_out = contents.manifest().left_out.contains(&queue.group.0);
         let depth = match (is_left_out, depth, contents.without_body().get(&id)) {
@@ -73,7 +78,7 @@ fn verify(path: &Path, keys: &Keys, lists: bool) -> Result<()> {
             (false, _, Some(lost)) => format!("{depth}, and {lost} lost"),
             (false, _, None) => depth.to_string(),
         };
-        Some(format!("{vhost}\t{name}\t{}\t{depth}\n", queue.type_name()))
+        Some(format!("{vhost}\t{name}\t{kind}\t{depth}\n"))
     };
     let mut rows: Vec<_> = depths.into_iter().filter_map(row).collect();
     rows.sort();

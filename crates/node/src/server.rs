@@ -177,6 +177,8 @@ async fn become_ready(
 ) -> anyhow::Result<()> {
     tokio::join!(upgrade::start(config, replication, root), Keeper::new(config, broker, replication).start(root));
     management::follow_login_caches(Arc::clone(broker), replication.clone(), root.clone()).await;
+    backup::replicas::await_second(replication).await;
+    upgrade::keep_sessions(config, broker, replication, root);
     let Some((definitions, turn)) = import else { return Ok(()) };
     Ok(definitions.import(broker, replication, turn).await?)
 }

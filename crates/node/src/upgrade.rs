@@ -1,8 +1,10 @@
 //! Switches the cluster to the latest data format as soon as all members read it, unless the upgrade is held (ADR 0012).
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use replication::{Hold, Metadata, Replication};
+use broker_core::Broker;
+use capabilities::Capability;
+use replication::{Groups, Hold, Metadata, Replication};
 use telemetry::{Shutdown, task::TaskKind};
 use tokio::time::{Instant, sleep};
 
@@ -52,4 +54,35 @@ pub(crate) async fn start(config: &Config, replication: &Replication, root: &Shu
     while is_new && replication.upgrade_status().is_switch_due() && begin.elapsed() < START {
         sleep(INTERVAL_AT_START).await;
     }
+}
+
+/// Starts the task that lifts the expiry of a day, which was the default, from stored MQTT sessions. It ends when none has it.
+pub(crate) fn keep_sessions(config: &Config, broker: &Arc<Broker>, replication: &Replication, root: &Shutdown) {
+    if config.mqtt.session_expiry_s_max < u32::MAX {
+        return;
+    }
+    let (broker, replication, root) = (Arc::clone(broker), replication.clone(), root.clone());
+    telemetry::spawn(TaskKind::Background, "stored-sessions", async move {
+        let keeping = async {
+            // Nodes of the older release store such sessions until the switch.
+            while !replication.read().has(Capability::LastingSessions) {
+                sleep(INTERVAL).await;
+            }
+            let mut left = broker.sessions_of_a_day();
+            while !left.is_empty() {
+                if replication.is_leader(types::GroupId::META) {
+                    let mut failed = Vec::new();
+                    for queue in left {
+                        failed.extend(broker.keep_session(queue).await.err().map(|_| queue));
+                    }
+                    left = failed;
+                }
+                sleep(INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = keeping => {}
+            () = root.triggered() => {}
+        }
+    });
 }

@@ -152,6 +152,8 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
         Command::RetryDead { queue, ranges } => W::RetryDead(held_to_wire(*queue, 0, ranges)),
+        Command::ParkDead { queue, ranges, cause } => W::ParkDead(held_to_wire(*queue, cause.number(), ranges)),
+        Command::TryParked { queue } => W::TryParked(wire::Queue { queue: queue.0 }),
         Command::Forget { queues } => W::Forget(wire::Queues { queues: queues.iter().map(|queue| queue.0).collect() }),
         Command::AdoptStreamFormat => W::AdoptStreamFormat(wire::Nothing {}),
         Command::Stream(command) => W::Stream(stream_command::to_wire(command)),
@@ -338,6 +340,8 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },
         W::SettleDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::SettleDead { queue, ranges })?,
         W::RetryDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::RetryDead { queue, ranges })?,
+        W::ParkDead(c) => parking_from_wire(&c)?,
+        W::TryParked(c) => Command::TryParked { queue: QueueId(c.queue) },
         W::Forget(c) => Command::Forget { queues: c.queues.into_iter().map(QueueId).collect() },
         W::AdoptStreamFormat(_) => Command::AdoptStreamFormat,
         W::Stream(c) => Command::Stream(stream_command::from_wire(c)?),
@@ -424,6 +428,12 @@ fn run_from_wire(run: wire::EnqueueRun) -> Result<EnqueueRun, DecodeError> {
     let options =
         EnqueueOptions { ttl_ms: run.ttl_ms, priority, delay, key, is_qos0: run.is_qos0, needs_room: run.needs_room };
     Ok(EnqueueRun { queue: QueueId(run.queue), first_slot: run.first_slot, count: run.count, options })
+}
+
+fn parking_from_wire(held: &wire::Held) -> Result<Command, DecodeError> {
+    let (queue, cause, ranges) = held_from_wire(held)?;
+    let cause = queue::ParkCause::from_number(cause.into()).ok_or_else(|| DecodeError::new("the cause of parking"))?;
+    Ok(Command::ParkDead { queue, ranges, cause })
 }
 
 fn held_from_wire(held: &wire::Held) -> Result<(QueueId, u32, Vec<SeqRange>), DecodeError> {

@@ -28,13 +28,15 @@ pub(crate) fn to_wire(command: &Command) -> wire::StreamCommand {
         }
         Command::Release { number, epoch, .. } => W::Release(wire::Release { number: *number, epoch: *epoch }),
     };
-    wire::StreamCommand { stream: command.stream().0, command: Some(converted) }
+    let first_offset = if let Command::Create { first_offset, .. } = command { *first_offset } else { 0 };
+    wire::StreamCommand { first_offset, stream: command.stream().0, command: Some(converted) }
 }
 
 pub(crate) fn from_wire(command: wire::StreamCommand) -> Result<Command, DecodeError> {
+    let first_offset = command.first_offset;
     let (stream, missing) = (QueueId(command.stream), DecodeError::new("stream command"));
     Ok(match command.command.ok_or(missing)? {
-        W::Create(c) => Command::Create { stream, retention: retention_from_wire(c) },
+        W::Create(c) => Command::Create { stream, first_offset, retention: retention_from_wire(c) },
         W::Configure(c) => Command::Configure { stream, retention: retention_from_wire(c) },
         W::Append(c) => Command::Append(append_from_wire(stream, c)?),
         W::StoreOffset(c) => Command::StoreOffset { stream, name: name_from_wire(&c.name)?, offset: c.offset },

@@ -559,6 +559,27 @@ fn the_time_of_a_retry_and_a_message_that_needs_room_stay_readable() {
     assert_eq!(machine.stats(queue).map(|stats| stats.unacked), Some(1));
 }
 
+#[test]
+fn parked_messages_stay_readable() {
+    let queue = QueueId(1);
+    let config = QueueConfig {
+        dead_letter: Some(queue::DeadLetterStrategy::Park),
+        parks_at_limit: true,
+        message_ttl_ms: Some(0),
+        ..QueueConfig::default()
+    };
+    let runs = vec![EnqueueRun { queue, first_slot: 0, count: 1, options: EnqueueOptions::default() }];
+    let commands = vec![
+        Command::CreateQueue { queue, config },
+        Command::Enqueue(Enqueue { sizes: vec![7], runs, ..Enqueue::default() }),
+        Command::ParkDead { queue, ranges: vec![SeqRange::one(1)], cause: queue::ParkCause::PartlyRefused },
+        Command::TryParked { queue },
+        Command::Find { queue, from: queue::Place::Parked(queue::ParkedPlace::FIRST) },
+    ];
+    let machine = golden_entry("format-6-parking.bin", Chunk { commands, slots: 1, ..Chunk::default() });
+    assert_eq!(machine.data_format(), DataFormat::V6);
+}
+
 /// Compares a chunk, and the state that it gives a new machine, with a golden file. Returns that machine.
 fn golden_entry(name: &str, written: Chunk) -> Machine {
     let mut machine = Machine::new();

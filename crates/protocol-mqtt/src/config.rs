@@ -57,7 +57,7 @@ impl Default for Config {
             client_id_pattern: None,
             ignores_colon_in_user_name: false,
             disconnects_unauthorized: true,
-            session_expiry_s_max: 24 * 60 * 60,
+            session_expiry_s_max: u32::MAX,
             session_messages_max: None,
             session_bytes_max: None,
             queues_qos0: true,

@@ -8,7 +8,7 @@ use broker_core::{
 };
 use bytes::Bytes;
 use message::Format;
-use mqtt_codec::{AckKind, Error, Packet, Qos, Reason, Version};
+use mqtt_codec::{AckKind, Error, Packet, Reason, Version};
 use types::{Timestamp, timers::Due};
 
 use crate::{
@@ -146,7 +146,7 @@ impl SingleSession for MqttConnection {
             Packet::Publish(publish) => Demand::Publish {
                 messages: 1,
                 bytes: publish.properties.0.len() + publish.payload.len(),
-                lets_acks_pass: publish.qos != Qos::AtMostOnce,
+                lets_acks_pass: false,
             },
             Packet::Ack(ack) if ack.kind != AckKind::PubRel => Demand::Acknowledge,
             Packet::PingReq => Demand::Free,

@@ -196,6 +196,21 @@ pub enum Command {
         /// Numbers of the dead letters.
         ranges: Vec<SeqRange>,
     },
+    /// Parks dead letters that have nowhere to go. Proposed by the group's leader, from data format 6 on. Reply: `Done`.
+    ParkDead {
+        /// The queue in which the messages died.
+        queue: QueueId,
+        /// Numbers of the dead letters.
+        ranges: Vec<SeqRange>,
+        /// Why they could not be delivered.
+        cause: crate::ParkCause,
+    },
+    /// Has a queue's parked messages sent to its dead letter exchange again, until a target queue refuses one. Proposed by the
+    /// group's leader, from data format 6 on. Reply: `Done`.
+    TryParked {
+        /// The queue.
+        queue: QueueId,
+    },
     /// Drops the tombstones of queues that metadata has forgotten: nobody will ask for these queues again. Proposed by
     /// the group's leader. Reply: `Done`.
     Forget {
@@ -569,6 +584,8 @@ impl Command {
             | Command::Peek { queue, .. }
             | Command::SettleDead { queue, .. }
             | Command::RetryDead { queue, .. }
+            | Command::ParkDead { queue, .. }
+            | Command::TryParked { queue }
             | Command::StopDeliveries { queue, .. }
             | Command::PeekHeld { queue, .. }
             | Command::Replace { queue, .. }

@@ -21,6 +21,7 @@ mod lease;
 mod locate;
 mod lost;
 mod node_down;
+mod parking;
 mod peek;
 mod peek_held;
 mod purge;
@@ -113,6 +114,8 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Forget { queues } => forget::apply(machine, queues),
         Command::SettleDead { queue, ranges } => settle_dead::apply(machine, *queue, ranges, out),
         Command::RetryDead { queue, ranges } => retry_dead::apply(machine, *queue, ranges, out),
+        Command::ParkDead { queue, ranges, cause } => parking::park(machine, *queue, ranges, *cause, out),
+        Command::TryParked { queue } => parking::try_again(machine, *queue, out),
         Command::AdoptStreamFormat | Command::AdoptFormat4 => machine.switch(command, out),
         Command::Stream(command) => streams::apply(machine, scope, command, out),
         Command::StopDeliveries { queue, number, keep_up_to } => {

@@ -31,6 +31,9 @@ pub struct QueueConfig {
     pub auto_delete: bool,
     /// Most deliveries of a message that may fail; one more, and the message dies. `None`: no limit.
     pub delivery_limit: Option<u32>,
+    /// Set if no user has chosen that limit. A message that dies by it is then parked where there is no dead letter exchange.
+    /// From data format 6 on.
+    pub parks_at_limit: bool,
     /// How long returned messages wait before they are delivered again; `None`: not at all.
     pub delayed_retry: Option<DelayedRetry>,
     /// How long the queue remembers the keys of messages; `None` ignores them. From data format 4 on.
@@ -88,6 +91,8 @@ pub enum DeadLetterStrategy {
     AtMostOnce,
     /// The dead letter stays in its queue, and is sent again until all target queues have taken it.
     AtLeastOnce,
+    /// The dead letter is parked in its queue. From data format 6 on.
+    Park,
 }
 
 /// How long returned messages wait: `min_ms` times the number of deliveries that failed (at least once), at most

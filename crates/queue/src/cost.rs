@@ -47,6 +47,7 @@ impl Command {
             | Command::Discard { ranges, .. }
             | Command::Withhold { ranges, .. }
             | Command::SettleDead { ranges, .. }
+            | Command::ParkDead { ranges, .. }
             | Command::RetryDead { ranges, .. } => ranges.len() * RANGE_COST,
             Command::WithholdEntries { entries, .. }
             | Command::ReleaseWithheld { entries, .. }
@@ -58,7 +59,10 @@ impl Command {
                 | KeyedCommand::ScanMany { .. }
                 | KeyedCommand::DeleteRetained { .. }
                 | KeyedCommand::List { .. } => SCAN_COST,
-                KeyedCommand::Claim(_) | KeyedCommand::Release { .. } | KeyedCommand::Disconnect { .. } => KEY_COST,
+                KeyedCommand::Claim(_)
+                | KeyedCommand::Release { .. }
+                | KeyedCommand::Disconnect { .. }
+                | KeyedCommand::Keep { .. } => KEY_COST,
             },
             Command::Label { labels, .. } => {
                 labels.messages.iter().map(|label| LABEL_COST * label.values.len().max(1)).sum()

@@ -1,6 +1,7 @@
 //! The dead letters of one queue: numbered as their messages die, sent to the leader's node within a window, and kept
-//! until they have reached all their target queues.
+//! until they have reached all their target queues. Those that have nowhere to go are [parked].
 
+mod parked;
 mod runs;
 
 use std::collections::VecDeque;
@@ -9,7 +10,7 @@ use capabilities::{Capability, DataFormat};
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
 use crate::{
-    DeadLetter, DeadLetterStrategy, DeadLetters, DeathReason, QueueConfig, Reference,
+    DeadLetter, DeadLetters, DeathReason, Reference,
     frozen::{Budget, LETTER_RETRY_MS, LETTER_WINDOW, LETTER_WINDOW_BYTES, STEP_MESSAGES},
     held::Taken,
     lanes::Portion,
@@ -19,6 +20,8 @@ use crate::{
     remains::Remains,
     rows::Rows,
 };
+pub(crate) use parked::ParkedLetter;
+use parked::{Parked, REASONS};
 use runs::Run;
 
 /// Shorter runs take less memory as rows.
@@ -40,6 +43,7 @@ pub(crate) struct Letters {
     pub(crate) retries: VecDeque<(Timestamp, Letter)>,
     /// Letters whose bodies are lost. They get new numbers when those are found.
     pub(crate) withheld: Vec<Letter>,
+    pub(crate) parked: Parked,
     /// How often each thing has happened to the queue's dead letters.
     pub(crate) counters: LetterCounters,
     bytes: u64,
@@ -53,9 +57,9 @@ pub(crate) struct Letters {
 pub(crate) struct LetterCounters {
     /// Letters that were made, by [`reason_index`].
     pub(crate) made: [u64; 4],
-    /// Letters that have reached all their target queues, or had none.
+    /// Letters that have reached all their target queues, had none, or were taken by an operator.
     pub(crate) settled: u64,
-    /// Letters that were purged, or dropped when the queue lost its dead letter exchange.
+    /// Letters that were purged, or were parked beyond a limit.
     pub(crate) dropped: u64,
 }
 
@@ -88,6 +92,7 @@ impl Default for Letters {
             in_runs: 0,
             retries: VecDeque::new(),
             withheld: Vec::new(),
+            parked: Parked::default(),
             counters: LetterCounters::default(),
             bytes: 0,
             withheld_bytes: 0,
@@ -102,14 +107,16 @@ impl Letters {
     pub(crate) fn allocated(&self) -> usize {
         size_of::<Self>()
             + self.pending.allocated()
+            + self.parked.rows.allocated()
             + crate::stats::memory::sum(self.runs.iter(), Run::allocated)
             + self.retries.capacity() * size_of::<(Timestamp, Letter)>()
             + self.withheld.capacity() * size_of::<Letter>()
     }
 
-    /// Number of letters, on their way or waiting.
+    /// Number of letters, on their way, waiting or parked.
     pub(crate) fn count(&self) -> u64 {
-        self.pending.len() + self.in_runs + number::count(self.retries.len() + self.withheld.len())
+        let unnumbered = number::count(self.retries.len() + self.withheld.len());
+        self.pending.len() + self.in_runs + self.parked.rows.len() + unnumbered
     }
 
     /// Sum of the letters' body sizes. Unit: bytes.
@@ -117,9 +124,10 @@ impl Letters {
         self.bytes
     }
 
-    /// Number of letters that are not withheld, and the sum of their body sizes.
+    /// Number of letters that are neither withheld nor parked, and the sum of their body sizes.
     pub(crate) fn deliverable(&self) -> (u64, u64) {
-        (self.count() - number::count(self.withheld.len()), self.bytes - self.withheld_bytes)
+        let count = self.count() - number::count(self.withheld.len()) - self.parked.count();
+        (count, self.bytes - self.withheld_bytes - self.parked.bytes)
     }
 
     /// The letters that are on their way or have yet to be sent, with their numbers, ascending.
@@ -159,14 +167,13 @@ impl Letters {
 
     /// Whether there are letters to send to the leader's node, and room for them in the window.
     pub(crate) fn has_news(&self) -> bool {
-        self.told_up_to + 1 < self.next_number
-            && self.outstanding < LETTER_WINDOW
-            && self.outstanding_bytes < LETTER_WINDOW_BYTES
-            && (self.in_runs > 0 || self.pending.last_key().is_some_and(|(last, _)| last > self.told_up_to))
+        let has_unsent = self.in_runs > 0 || self.pending.last_key().is_some_and(|(last, _)| last > self.told_up_to);
+        (has_unsent || self.parked.has_one_to_try()) && self.has_room()
     }
 
-    /// Adds to `out` the next letters to send to the leader's node, as far as the window goes.
-    pub(crate) fn tell(&mut self, queue: QueueId, config: &QueueConfig, out: &mut Vec<DeadLetters>) {
+    /// Adds to `out` the next letters to send to the leader's node, as far as the window goes. New ones come before parked
+    /// ones. `are_kept` is set unless those that cannot be delivered are dropped.
+    pub(crate) fn tell(&mut self, queue: QueueId, are_kept: bool, out: &mut Vec<DeadLetters>) {
         if !self.has_news() {
             return;
         }
@@ -174,26 +181,35 @@ impl Letters {
         self.unpack_runs(window_end.map_or(0, |(number, _)| number));
         let mut messages = Vec::new();
         for (number, letter) in self.pending.iter_from(self.told_up_to + 1).map(Letter::from_row) {
-            if self.outstanding >= LETTER_WINDOW || self.outstanding_bytes >= LETTER_WINDOW_BYTES {
+            if !self.has_room() {
                 break;
             }
-            messages.push(letter.as_told(number));
+            messages.push(self.as_told(number, &letter));
             self.outstanding += 1;
             self.outstanding_bytes += u64::from(letter.size);
             self.told_up_to = number;
         }
-        out.push(self.batch(queue, config, messages));
+        while self.has_room()
+            && let Some((number, letter)) = self.begin_try()
+        {
+            messages.push(self.as_told(number, &letter));
+            self.outstanding += 1;
+            self.outstanding_bytes += u64::from(letter.size);
+            self.told_up_to = number;
+        }
+        out.push(self.batch(queue, are_kept, messages));
     }
 
     /// The letters that were sent to the leader's node and not answered yet.
-    pub(crate) fn told(&self, queue: QueueId, config: &QueueConfig) -> Option<DeadLetters> {
-        let messages: Vec<DeadLetter> = self.in_flight().map(|(number, letter)| letter.as_told(number)).collect();
-        (!messages.is_empty()).then(|| self.batch(queue, config, messages))
+    pub(crate) fn told(&self, queue: QueueId, are_kept: bool) -> Option<DeadLetters> {
+        let messages = Vec::from_iter(self.in_flight().map(|(number, letter)| self.as_told(number, &letter)));
+        (!messages.is_empty()).then(|| self.batch(queue, are_kept, messages))
     }
 
     /// Removes letters that have reached all their target queues, or that have none, and calls `on_letter` with each.
     pub(crate) fn settle(&mut self, ranges: &[SeqRange], mut on_letter: impl FnMut(&Letter)) {
-        for letter in self.answered(ranges) {
+        for (number, letter) in self.answered(ranges) {
+            self.parked.forget_try(number, &letter);
             self.counters.settled += 1;
             self.bytes -= u64::from(letter.size);
             on_letter(&letter);
@@ -204,8 +220,10 @@ impl Letters {
     /// letters is due.
     pub(crate) fn retry(&mut self, ranges: &[SeqRange], now: Timestamp) -> Timestamp {
         let due = now.plus_ms(LETTER_RETRY_MS);
-        let letters = self.answered(ranges);
-        self.retries.extend(letters.into_iter().map(|letter| (due, letter)));
+        for (number, letter) in self.answered(ranges) {
+            self.parked.forget_try(number, &letter);
+            self.retries.push_back((due, letter));
+        }
         self.next_due()
     }
 
@@ -226,7 +244,7 @@ impl Letters {
         }
     }
 
-    /// Returns the letters that are neither in flight nor withheld.
+    /// Returns the letters that are neither in flight, nor withheld, nor parked.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = Letter> + '_ {
         self.unsent().map(|(_, letter)| letter).chain(self.retries.iter().map(|(_, letter)| *letter))
     }
@@ -260,6 +278,7 @@ impl Letters {
     /// Gives the pending letters new numbers from at least `first` on, and has them all sent again.
     pub(crate) fn renumber_from(&mut self, first: u64) {
         self.unpack_runs(u64::MAX);
+        self.restart_tries();
         self.next_number = self.next_number.max(first);
         self.told_up_to = self.next_number - 1;
         for (_, letter) in std::mem::take(&mut self.pending).iter().map(Letter::from_row) {
@@ -272,13 +291,15 @@ impl Letters {
     pub(crate) fn clear(&mut self, format: DataFormat, releaser: &mut Releaser<'_>, remains: &mut Remains) {
         let counters = LetterCounters { dropped: self.counters.dropped + self.count(), ..self.counters };
         let (next_number, told_up_to) = (self.next_number, self.next_number - 1);
-        let all = std::mem::replace(self, Letters { next_number, told_up_to, counters, ..Letters::default() });
+        let mut all = std::mem::replace(self, Letters { next_number, told_up_to, counters, ..Letters::default() });
         if all.count() <= STEP_MESSAGES.get() || !format.has(Capability::BoundedCommands) {
             return all.for_each_reference(|slots| releaser.release(slots.index, slots.count));
         }
         let unnumbered = all.retries.iter().map(|(_, letter)| letter).chain(&all.withheld);
         unnumbered.for_each(|letter| releaser.release(letter.index, 1));
+        let parked = Letters { pending: std::mem::take(&mut all.parked.rows), ..Letters::default() };
         remains.add_letters(all);
+        remains.add_letters(parked);
     }
 
     /// Drops the letters of the log entries for which `is_dropped` holds, and calls `release` with the index of each. Returns
@@ -290,6 +311,10 @@ impl Letters {
         let pending: Vec<(u64, Letter)> = self.pending().filter(|(_, letter)| is_dropped(letter.index)).collect();
         for (number, letter) in pending {
             self.pending.remove((number, letter.index));
+            self.parked.forget_try(number, &letter);
+        }
+        for parked in Vec::from_iter(self.parked.iter_from(0).filter(|parked| is_dropped(parked.letter.index))) {
+            self.parked.remove(parked.key);
         }
         self.retries.retain(|(_, letter)| !is_dropped(letter.index));
         self.withheld.retain(|letter| !is_dropped(letter.index));
@@ -309,12 +334,14 @@ impl Letters {
     pub(crate) fn restored(mut self) -> Self {
         (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
         self.sum_withheld();
+        self.parked.bytes = self.sum_parked();
         self
     }
 
     /// Checks the sums, the counters and the numbers.
     pub(crate) fn check(&self) -> Result<(), String> {
         self.pending.check()?;
+        self.check_parked()?;
         if (self.bytes, self.outstanding, self.outstanding_bytes) != self.sums() {
             return Err("sums of dead letters are wrong".to_owned());
         }
@@ -335,9 +362,18 @@ impl Letters {
         Ok(())
     }
 
-    fn batch(&self, queue: QueueId, config: &QueueConfig, messages: Vec<DeadLetter>) -> DeadLetters {
-        let at_least_once = config.dead_letter == Some(DeadLetterStrategy::AtLeastOnce);
-        DeadLetters { queue, messages, in_flight: at_least_once.then(|| self.numbers_in_flight()) }
+    fn has_room(&self) -> bool {
+        self.outstanding < LETTER_WINDOW && self.outstanding_bytes < LETTER_WINDOW_BYTES
+    }
+
+    fn as_told(&self, number: u64, letter: &Letter) -> DeadLetter {
+        let Letter { index, died_at, slot, delivery_count, reason, .. } = *letter;
+        let parked = self.parked.tried.get(&number).map(|(_, cause)| *cause);
+        DeadLetter { number, message: MessageRef { index, slot }, reason, died_at, delivery_count, parked }
+    }
+
+    fn batch(&self, queue: QueueId, are_kept: bool, messages: Vec<DeadLetter>) -> DeadLetters {
+        DeadLetters { queue, messages, in_flight: are_kept.then(|| self.numbers_in_flight()) }
     }
 
     fn numbers_in_flight(&self) -> Vec<SeqRange> {
@@ -352,7 +388,8 @@ impl Letters {
     }
 
     fn all(&self) -> impl Iterator<Item = Letter> + '_ {
-        self.in_flight().map(|(_, letter)| letter).chain(self.waiting()).chain(self.withheld.iter().copied())
+        let kept = self.withheld.iter().copied().chain(self.parked.iter_from(0).map(|parked| parked.letter));
+        self.in_flight().map(|(_, letter)| letter).chain(self.waiting()).chain(kept)
     }
 
     fn sum_withheld(&mut self) {
@@ -404,8 +441,8 @@ impl Letters {
         self.next_number += 1;
     }
 
-    /// Removes the letters in the ranges that were sent to the leader's node, and returns them.
-    fn answered(&mut self, ranges: &[SeqRange]) -> Vec<Letter> {
+    /// Removes the letters in the ranges that were sent to the leader's node, and returns them with their numbers.
+    fn answered(&mut self, ranges: &[SeqRange]) -> Vec<(u64, Letter)> {
         let mut answered = Vec::new();
         for range in ranges {
             let last = range.last.min(self.told_up_to);
@@ -415,9 +452,8 @@ impl Letters {
                 self.pending.remove((*number, letter.index));
             }
         }
-        let answered: Vec<Letter> = answered.into_iter().map(|(_, letter)| letter).collect();
         self.outstanding -= number::count(answered.len());
-        self.outstanding_bytes -= answered.iter().map(|letter| u64::from(letter.size)).sum::<u64>();
+        self.outstanding_bytes -= answered.iter().map(|(_, letter)| u64::from(letter.size)).sum::<u64>();
         answered
     }
 }
@@ -430,13 +466,8 @@ impl Letter {
 
     fn from_row([number, index, died_at, slot, size, delivery_count, reason]: [u64; 7]) -> (u64, Self) {
         let [slot, size, delivery_count] = [slot, size, delivery_count].map(number::narrow);
-        let reason = DeathReason::ALL[number::narrow::<usize>(reason)];
+        let reason = DeathReason::ALL[number::narrow::<usize>(reason % REASONS)];
         (number, Letter { index, died_at: Timestamp(died_at), slot, size, delivery_count, reason })
-    }
-
-    fn as_told(&self, number: u64) -> DeadLetter {
-        let Letter { index, died_at, slot, delivery_count, reason, .. } = *self;
-        DeadLetter { number, message: MessageRef { index, slot }, reason, died_at, delivery_count }
     }
 }
 
@@ -450,7 +481,8 @@ pub(crate) fn reason_index(reason: DeathReason) -> usize {
     }
 }
 
-fn letter(message: &Taken, reason: DeathReason, died_at: Timestamp) -> Letter {
+/// Returns the letter for a message that has died.
+pub(crate) fn letter(message: &Taken, reason: DeathReason, died_at: Timestamp) -> Letter {
     let Taken { index, slot, size, delivery_count, .. } = *message;
     Letter { index, died_at, slot, size, delivery_count, reason }
 }

@@ -56,7 +56,7 @@ pub use command::{
     Chunk, Command, ConsumerOptions, DeadLetterSource, DeduplicationKey, Delay, Enqueue, EnqueueOptions, EnqueueRun,
     Producer, Provenance,
 };
-pub use commands::restart::Restart;
+pub use commands::restart::{Restart, first_of_generation};
 pub use config::{
     DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, RetryKind,
 };
@@ -73,10 +73,10 @@ pub use machine::{At, HeldPart, Machine, OfflineMachine};
 pub use moves::{Export, Move};
 pub use outcome::{
     CancelReason, Cancelled, ChunkReply, ChunkResult, DeadLetter, DeadLetters, DeathReason, Delivered, Delivery,
-    EndReason, Got, Outcome, Peeked, QueueEnded, Refusal, Reply, SlotRange,
+    EndReason, Got, Outcome, ParkCause, Peeked, QueueEnded, Refusal, Reply, SlotRange,
 };
 pub use progress::{OwnedGroup, Progress, Unacked};
-pub use queue::Place;
+pub use queue::{ParkedPlace, Place};
 pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;
 pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats, STORED_OVERHEAD, STORED_PARTS, StoredParts};

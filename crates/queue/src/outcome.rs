@@ -352,9 +352,9 @@ pub enum CancelReason {
 pub struct DeadLetters {
     /// The queue in which the messages died.
     pub queue: QueueId,
-    /// The dead letters, by ascending number.
+    /// The dead letters, by ascending number. A batch without any tells a new leader that the queue has parked messages.
     pub messages: Vec<DeadLetter>,
-    /// Set if the queue's strategy is at-least-once: the numbers of these letters, and of all earlier ones that are neither
+    /// Set unless the queue's strategy is at-most-once: the numbers of these letters, and of all earlier ones that are neither
     /// settled nor put back, ascending.
     pub in_flight: Option<Vec<SeqRange>>,
 }
@@ -372,6 +372,56 @@ pub struct DeadLetter {
     pub died_at: Timestamp,
     /// Number of the message's deliveries that had failed.
     pub delivery_count: u32,
+    /// Set if the message is parked, and this is another try.
+    pub parked: Option<ParkCause>,
+}
+
+/// Why a dead message is parked in its queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ParkCause {
+    /// The queue names no dead letter exchange.
+    NoExchange,
+    /// The exchange is missing, or leads to no queue that may have the message.
+    Unroutable,
+    /// No target queue has taken it.
+    Refused,
+    /// Some target queues have taken it, and others have not.
+    PartlyRefused,
+}
+
+impl ParkCause {
+    /// All causes, by their numbers.
+    pub const ALL: [Self; 4] = [Self::NoExchange, Self::Unroutable, Self::Refused, Self::PartlyRefused];
+
+    /// Returns the number under which the cause is stored.
+    pub fn number(self) -> u32 {
+        match self {
+            Self::NoExchange => 0,
+            Self::Unroutable => 1,
+            Self::Refused => 2,
+            Self::PartlyRefused => 3,
+        }
+    }
+
+    /// Undoes [`ParkCause::number`].
+    pub fn from_number(number: u64) -> Option<Self> {
+        Self::ALL.into_iter().find(|cause| u64::from(cause.number()) == number)
+    }
+
+    /// Returns whether the cause can go away without a change of the topology.
+    pub fn is_refusal(self) -> bool {
+        matches!(self, Self::Refused | Self::PartlyRefused)
+    }
+
+    /// Returns the name that the management API has for it.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::NoExchange => "no_exchange",
+            Self::Unroutable => "unroutable",
+            Self::Refused => "refused",
+            Self::PartlyRefused => "partly_refused",
+        }
+    }
 }
 
 /// Why a message died, in the words of `x-death`.

@@ -15,6 +15,7 @@ mod indexed;
 mod legacy_stream;
 mod limits;
 mod lost;
+mod parking;
 mod prepared;
 mod purge;
 mod serve;
@@ -23,7 +24,8 @@ mod settle;
 pub(crate) use catch_up::Fate;
 pub(crate) use delayed::{HeldDelay, TAIL};
 pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
-pub use find::Place;
+pub use find::{ParkedPlace, Place};
+pub(crate) use parking::ParkedAs;
 pub(crate) use prepared::{Lock, LockKey};
 pub(crate) use settle::Verdict;
 
@@ -258,7 +260,11 @@ impl Queue {
         if before.expires_ms != config.expires_ms {
             self.touch(work.latest);
         }
+        if before.dead_letter != config.dead_letter {
+            self.try_parked();
+        }
         if config.dead_letter.is_none()
+            && !work.format.has(Capability::Parking)
             && self.keyed.is_none()
             && let Some(letters) = &mut self.letters
         {
@@ -301,8 +307,9 @@ impl Queue {
             self.drop_overflow(work);
             self.serve(work);
         }
+        let are_kept = self.keeps_letters(work.format);
         if let Some(letters) = &mut self.letters {
-            letters.tell(work.id, &self.config, work.dead_letters);
+            letters.tell(work.id, are_kept, work.dead_letters);
         }
         self.marked = false;
     }
@@ -395,12 +402,22 @@ impl Queue {
         self.remove_if_over(slot, work);
     }
 
-    /// Returns all messages that a session holds, as failed deliveries, and removes its consumers.
+    /// Returns all messages that a session holds, and removes its consumers. Only the oldest message of each counts as failed:
+    /// its client was working on that one, and may not have looked at the others.
     pub(crate) fn close_session(&mut self, session: SessionId, work: &mut Work<'_>) {
         for slot in self.consumers.of_session(session) {
             self.detach_slot(slot, work);
             let all = SeqRange { first: 0, last: u64::MAX };
+            let was_node_loss = work.is_node_loss;
+            if !was_node_loss
+                && work.format.has(Capability::FairBlame)
+                && let Some(oldest) = self.consumers.get(slot).held.first()
+            {
+                self.give_up_range(slot, SeqRange::one(oldest), Verdict::Return { failed: true }, work);
+                work.is_node_loss = true;
+            }
             self.give_up_range(slot, all, Verdict::Return { failed: true }, work);
+            work.is_node_loss = was_node_loss;
             self.consumers.remove(slot);
         }
 
@@ -511,6 +528,7 @@ fn letter_stats(letters: &Letters) -> DeadLetterStats {
     DeadLetterStats {
         waiting: letters.count(),
         waiting_bytes: letters.bytes(),
+        parked: letters.parked.count(),
         rejected: made(DeathReason::Rejected),
         expired: made(DeathReason::Expired),
         max_length: made(DeathReason::MaxLength),

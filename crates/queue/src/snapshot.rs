@@ -34,12 +34,14 @@
 //! place    = tag 8 | priority | position | expiry of the pieces that follow, unless they continue those before (2)
 //! piece    = tag 2 | index - index of the piece before | first slot | count | size of each
 //! loose    = tag 3 | message; in version 1: position | index | slot | size | delivery count
-//! parked   = tag 14 | due | 1 or 0 | message (2), where 1 says that its position is not known yet and its expiry is a
+//! delayed  = tag 14 | due | 1 or 0 | message (2), where 1 says that its position is not known yet and its expiry is a
 //!                  duration
 //! letters  = tag 10 | next number | told up to | made, for each reason | settled | dropped (2), if any, then its
 //! pending  = tag 11 | number | letter (2)
 //! retry    = tag 12 | due | letter (2)
 //! withheld = tag 26 | 0 | letter, only in data format 4
+//! parked   = tag 60 | key | letter | cause (6)
+//! tries    = tag 61 | next key | tries left | list of number, key and cause (6), if any message is parked
 //! letter   = index | slot | size | delivery count | reason | died at (2)
 //! leases   = tag 22 | until | how many | node, serial, number and duration, for each (3)
 //! holder   = tag 42 | holder | 1, node, serial and number, or 0 and until (4)
@@ -55,7 +57,8 @@
 //! excluded = tag 40 | list of node, serial and number (4), then the messages that these consumers do not get
 //! declined = tag 41 | message
 //! arrivals = tag 43 | first time | list of position and time (4)
-//! early    = tag 44 | position | due | 1 or 0: it was never ready (4), or 2: its consumer has asked for that time (6)
+//! early    = tag 44 | position | due | 1 or 0: it was never ready (4), or 2: its consumer has asked for that time (6); a
+//!                  message that was parked has its time of death | 3 | key | reason | cause (6)
 //! index    = tag 45 | epoch | round | version | next turn (4), then its
 //! column   = tag 46 | length | definition | number | scanned to | consumers | end | salt
 //! selector = tag 47 | order | node | serial | number | priority, zigzag | turn | 1 or 0 | column | list of match keys
@@ -173,6 +176,8 @@ const TAG_BEHIND: u8 = 56;
 const TAG_GIVEN_UP: u8 = 57;
 const TAG_PURGED: u8 = 58;
 const TAG_CLOSING: u8 = 59;
+const TAG_PARKED_LETTER: u8 = 60;
+const TAG_TRIES: u8 = 61;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

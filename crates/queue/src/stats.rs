@@ -87,10 +87,12 @@ impl QueueStats {
 /// Numbers of a queue's dead letters. Counters start when the queue is created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DeadLetterStats {
-    /// Dead letters that have not reached all their target queues.
+    /// Dead letters that have not reached all their target queues, with the parked messages.
     pub waiting: u64,
     /// Sum of the body sizes of the waiting dead letters. Unit: bytes.
     pub waiting_bytes: u64,
+    /// Those of the waiting dead letters that have nowhere to go.
+    pub parked: u64,
     /// Dead letters ever made because a consumer discarded the message.
     pub rejected: u64,
     /// Dead letters ever made because the message's time to live was over.
@@ -99,9 +101,9 @@ pub struct DeadLetterStats {
     pub max_length: u64,
     /// Dead letters ever made because too many deliveries failed.
     pub delivery_limit: u64,
-    /// Dead letters that are done with: they reached all their target queues, or had none.
+    /// Dead letters that are done with: they reached all their target queues, had none, or were taken by an operator.
     pub settled: u64,
-    /// Dead letters that were purged, or dropped when the queue lost its dead letter exchange.
+    /// Dead letters that were purged, or were parked beyond the limit of a queue with `drop-head`.
     pub dropped: u64,
 }
 

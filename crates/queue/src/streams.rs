@@ -89,7 +89,10 @@ impl Machine {
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &stream::Command, out: &mut Outcome) -> Reply {
     machine.adopt(Capability::StreamMachine, out);
     let id = command.stream();
-    if matches!(command, stream::Command::Create { .. }) {
+    if let stream::Command::Create { first_offset, .. } = command {
+        if *first_offset > 0 {
+            machine.adopt(Capability::OffsetFloor, out);
+        }
         if machine.ended.contains(&id) {
             return Reply::Refused(Refusal::NoSuchQueue);
         }

@@ -100,8 +100,9 @@ fn messages_that_die_without_a_dead_letter_exchange_are_counted_by_reason() {
 }
 
 #[test]
-fn a_queue_that_loses_its_dead_letter_exchange_drops_what_waits() {
-    let mut group = Group::with(dead_letters());
+fn a_queue_that_loses_its_dead_letter_exchange_drops_what_waits_before_data_format_6() {
+    let mut group = Group::in_format(capabilities::DataFormat::V5);
+    group.run(Command::ConfigureQueue { queue: QUEUE, config: dead_letters() });
     let index = group.publish(2);
     group.run(attach(1, prefetch(2)));
     group.run(discard(1, 1, 2));

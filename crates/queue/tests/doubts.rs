@@ -73,7 +73,8 @@ fn a_queue_ends_by_itself_only_when_its_dead_letters_are_forwarded() {
         let mut group = Group::with(config.clone());
         group.publish(2);
         if config.auto_delete {
-            group.run(attach(1, prefetch(2)));
+            group.run(attach(1, prefetch(1)));
+            group.run(attach(2, prefetch(1)));
             group.run(Command::CloseSession);
         }
         group.wait(300);

@@ -144,7 +144,7 @@ proptest! {
 fn a_stream_keeps_its_offsets_and_times() {
     let (mut from, mut to) = (Group::new(), empty(1500));
     let retention = Retention { age_ms: Some(5000), bytes: None, segment_bytes: 100 };
-    from.run(Command::Stream(stream::Command::Create { stream: GONE, retention }));
+    from.run(Command::Stream(stream::Command::Create { stream: GONE, first_offset: 0, retention }));
     from.batch(me(), vec![publish(&[GONE, QUEUE], 3)]);
     from.batch(me(), vec![publish(&[GONE], 2)]);
     let state = from.machine.stream_state(GONE);

@@ -90,6 +90,7 @@ fn expected_stats(queue: &model::Queue, machine: &QueueStats) -> QueueStats {
         dead_letters: DeadLetterStats {
             waiting: queue.letters.all().count() as u64,
             waiting_bytes: queue.letters.all().map(|message| u64::from(message.size)).sum(),
+            parked: queue.letters.all_parked().len() as u64,
             rejected: queue.letters.made[0],
             expired: queue.letters.made[1],
             max_length: queue.letters.made[2],

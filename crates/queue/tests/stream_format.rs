@@ -102,7 +102,7 @@ impl Step {
         let (stream, name) = (self.stream, name(self.name));
         vec![Command::Stream(match self.action.clone() {
             Action::Shared(command) => return vec![command],
-            Action::Create(retention) => stream::Command::Create { stream, retention },
+            Action::Create(retention) => stream::Command::Create { stream, first_offset: 0, retention },
             Action::Configure(retention) => stream::Command::Configure { stream, retention },
             Action::Publish(ids) => {
                 let messages = Messages { first_slot: 0, sizes: vec![10; ids.len()], ids, batch_max: BATCH_MAX };
@@ -288,7 +288,7 @@ fn the_role_of_a_lost_node_or_a_closed_session_goes_to_the_next_member() {
 #[test]
 fn an_id_is_a_queue_or_a_stream_and_is_used_once() {
     let mut group = group_with(ALL);
-    let create = |stream| Command::Stream(stream::Command::Create { stream, retention: ALL });
+    let create = |stream| Command::Stream(stream::Command::Create { stream, first_offset: 0, retention: ALL });
     group.run(create(QUEUE));
     group.run(Command::CreateQueue { queue: STREAMS[0], config: QueueConfig::default() });
     assert_eq!([QUEUE, STREAMS[0]].map(|id| group.machine.stream_retention(id)), [None, Some(ALL)]);

@@ -284,6 +284,9 @@ pub trait Sessions: Send + Sync + 'static {
     /// Reports messages that died in a queue without a dead letter exchange, in a group that this node leads.
     fn messages_dropped(&self, _queue: QueueId, _reason: DeathReason, _count: u64) {}
 
+    /// Reports that a purge has taken effect after its session was told that no answer would come.
+    fn purged_late(&self, _queue: QueueId, _messages: u64) {}
+
     /// Reports queues that have ended in a group that this node leads: the broker has metadata forget them.
     ///
     /// The report is repeated until metadata has forgotten the queue; the reason in a repeated report is inferred from
@@ -395,7 +398,8 @@ pub struct DeliveredRecord {
 pub struct DeadLetterBatch {
     /// The queue in which they died.
     pub queue: QueueId,
-    /// The messages with their records, in the order in which they died.
+    /// The messages with their records, in the order in which they died. A batch without any says that the queue has
+    /// parked messages, which this node has to try again.
     pub letters: Vec<(DeadLetter, Bytes)>,
     /// The term in which this node leads the queue's group, for [`Groups::submit_as_leader`].
     pub term: u64,
@@ -545,6 +549,11 @@ pub trait Metadata: Send + Sync + 'static {
     /// Returns a number that changes whenever this node has stood still for so long that it may have missed changes.
     fn pauses(&self) -> u32 {
         0
+    }
+
+    /// Returns whether this node has every change that any client has been told of, as far as timers can show that.
+    fn has_lease(&self) -> bool {
+        true
     }
 
     /// Locks the metadata for reading, as far as this node has applied it. The guard must not be held across an await.

@@ -37,6 +37,21 @@ bug! {
 }
 
 bug! {
+    /// Switches on a bug: a node that is cut off confirms messages by the bindings that it knows.
+    CONFIRM_WITHOUT_LEASE, pub fn confirm_without_lease
+}
+
+bug! {
+    /// Switches on a bug: a message is dropped at the default delivery limit.
+    DEFAULT_LIMIT_DROPS, pub fn default_limit_drops
+}
+
+bug! {
+    /// Switches on a bug: a dead letter that cannot be delivered is dropped by default.
+    DEFAULT_STRATEGY_DROPS, pub fn default_strategy_drops
+}
+
+bug! {
     /// Switches on a bug: a delivery counts as failed although the broker has ended its session.
     INTERRUPTION_COUNTS, pub fn interruption_counts
 }

@@ -10,6 +10,7 @@ mod growth;
 mod history;
 mod inspect;
 mod join;
+mod metadata_lease;
 mod mover;
 mod peer_service;
 mod progress;
@@ -100,6 +101,7 @@ struct Inner {
     /// The format to which this run has raised the data directory.
     marked_format: Mutex<DataFormat>,
     has_caught_up: AtomicBool,
+    metadata_lease: metadata_lease::MetadataLease,
 }
 
 impl Replication {
@@ -235,6 +237,10 @@ impl Inner {
 impl Metadata for Replication {
     fn pauses(&self) -> u32 {
         self.0.host.health.pauses.count()
+    }
+
+    fn has_lease(&self) -> bool {
+        self.0.has_metadata_lease()
     }
 
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {

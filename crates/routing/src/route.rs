@@ -120,6 +120,9 @@ impl Vhost {
     ) -> Visited {
         routes.count(LOOKUP_STEPS);
         if !name.is_empty() {
+            if exchange.is_some_and(|exchange| exchange.delayed) && !routes.is_delayed() && walk.asks_for_delay() {
+                routes.delaying.extend(ShortStr::from_bytes(Bytes::copy_from_slice(name)));
+            }
             return exchange.map_or(Visited::Bindings, |exchange| exchange.visit(walk, visit, routes));
         }
         // This takes time in the size of the message only, and happens at most twice.

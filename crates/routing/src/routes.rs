@@ -21,6 +21,8 @@ pub struct Routes {
     queues: Stops,
     /// Queues behind an exchange that delays the message.
     delayed: Stops,
+    /// The exchanges at which a delay begins.
+    pub(crate) delaying: Vec<ShortStr>,
     /// Whether the exchange that is being visited is behind one that delays the message.
     is_delayed: bool,
     /// Queues in which exchanges keep their history, each once, and whether they are to get the message with a delay.
@@ -67,6 +69,11 @@ impl Routes {
         &self.delayed.queues
     }
 
+    /// The first exchange that delays the message on each of its ways. [`Routes::delayed`] lie behind those.
+    pub fn delaying(&self) -> &[ShortStr] {
+        &self.delaying
+    }
+
     /// The queues in which exchanges on the way keep the message as history. The flag says whether a queue gets it only
     /// after the delay. These queues are no destinations: a message that is only kept counts as not routed.
     pub fn histories(&self) -> &[(QueueRef, bool)] {
@@ -91,6 +98,7 @@ impl Routes {
     pub(crate) fn clear(&mut self) {
         self.queues.clear();
         self.delayed.clear();
+        self.delaying.clear();
         self.is_delayed = false;
         self.histories.clear();
         self.kept.clear();

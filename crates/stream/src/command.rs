@@ -16,6 +16,8 @@ pub enum Command {
         stream: QueueId,
         /// The stream's limits.
         retention: Retention,
+        /// The offset of its first message. Zero before data format 6.
+        first_offset: u64,
     },
     /// Replaces a stream's limits, also for the messages that it has. Reply: `Done`.
     Configure {

@@ -22,10 +22,11 @@ pub struct Machine {
 impl Machine {
     /// Applies one command. Like every change of a stream, it first drops the messages that are too old.
     pub fn apply(&mut self, command: &Command, cx: &mut Context<'_>) -> Reply {
-        if let Command::Create { stream, retention } = command
+        if let Command::Create { stream, retention, first_offset } = command
             && !self.streams.contains_key(stream)
         {
             self.insert(*stream, Stream::new(*stream, *retention));
+            self.skip_to(*stream, *first_offset, cx);
         }
         reply(self.change(command.stream(), cx, |stream, cx| apply(stream, command, cx)))
     }

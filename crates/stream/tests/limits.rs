@@ -19,7 +19,7 @@ const STREAM: QueueId = QueueId(1);
 fn host() -> Host {
     let mut host = Host::default();
     let retention = Retention { age_ms: Some(100), bytes: None, segment_bytes: 50 };
-    host.apply(session(1), &Command::Create { stream: STREAM, retention });
+    host.apply(session(1), &Command::Create { stream: STREAM, first_offset: 0, retention });
     host
 }
 

@@ -137,7 +137,7 @@ impl Step {
         let (stream, number, name) = (self.stream, self.consumer.number, self.name.clone());
         let mut apply = |command: Command| Some(machine.apply(&command, cx));
         match (self.action.clone(), self.is_old_form) {
-            (Action::Create(retention), _) => return apply(Command::Create { stream, retention }),
+            (Action::Create(retention), _) => return apply(Command::Create { stream, first_offset: 0, retention }),
             (Action::Configure(retention), _) => return apply(Command::Configure { stream, retention }),
             (Action::Publish(messages), false) => {
                 return apply(Command::Append(Append { stream, publisher: name, messages }));

@@ -80,6 +80,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "A queue on INSTANCE has consumers, but its oldest message has waited for over an hour." }
+      - alert: QuorateMessagesParked
+        expr: quorate_messages_parked{NODES} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "Queues on INSTANCE have parked messages. quorate ctl status lists the queues." }
       - alert: QuorateClockOff
         expr: quorate_replication_clock_off_ms{NODES} > 0
         for: 1m

@@ -127,7 +127,7 @@ def test_sessions_and_messages_expire(site):
 
 
 def test_the_setting_limits_the_session_expiry(site, tuned):
-    assert site.persistent("b", expiry=2**32 - 1).connack.properties["SessionExpiryInterval"] == 86400
+    assert "SessionExpiryInterval" not in site.persistent("b", expiry=2**32 - 1).connack.properties
     assert tuned.persistent("b").connack.properties["SessionExpiryInterval"] == 1
     tuned.persistent("c").subscribe("t").disconnect(SessionExpiryInterval=999_999_999)
     tuned.version = V311

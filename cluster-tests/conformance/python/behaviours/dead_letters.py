@@ -128,7 +128,7 @@ def counted(t):
     expect((message.headers["x-first-death-queue"], message.headers["x-first-death-reason"]), (queue, "rejected"), "first death")
 
 
-@behaviour("a cycle in which nobody rejects ends: the message is dropped")
+@behaviour("a cycle in which nobody rejects ends: the message is not delivered again")
 def cycle(t):
     queue = t.queue("q", {"x-message-ttl": 50, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": t.name("q")})
     t.send(queue, "m")
@@ -156,7 +156,7 @@ def made_up(t):
     expect((deaths[0]["queue"], deaths[0]["reason"]), (queue, "expired"), "x-death")
 
 
-@behaviour("dead letters for an exchange that is missing are dropped")
+@behaviour("dead letters for an exchange that is missing leave the ready messages")
 def missing_exchange(t):
     queue = t.queue("q", {"x-dead-letter-exchange": t.name("missing")})
     t.send(queue, "m")

@@ -137,7 +137,11 @@ impl Broker {
     }
 
     /// Returns `None` if no client has connected to the virtual host yet.
-    async fn ask_state(&self, vhost: &ShortStr, command: KeyedCommand) -> Result<Option<Answer>, AdminError> {
+    pub(super) async fn ask_state(
+        &self,
+        vhost: &ShortStr,
+        command: KeyedCommand,
+    ) -> Result<Option<Answer>, AdminError> {
         self.require(Capability::MqttManagement)?;
         let Some((group, queue)) = self.find(vhost, STATE_QUEUE.as_bytes()) else { return Ok(None) };
         self.read_group(group, Command::Keyed { queue, number: 0, command: Box::new(command) }).await.map(Some)

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Instant};
 
 use capabilities::Capability;
-use metadata::{DeadLetterFallback, Event, Machine, Queue, QueueSettings};
+use metadata::{Event, Machine, Queue, QueueSettings};
 use parking_lot::Mutex;
 use telemetry::Seldom;
 use tracing::warn;
@@ -51,12 +51,10 @@ impl QueueWarnings {
     }
 
     fn check_dead_letters(&self, queue: &Queue, settings: &QueueSettings) {
-        let reason = match settings.dead_letter_fallback {
-            None => return,
-            Some(DeadLetterFallback::NoExchange) => "the queue has no dead letter exchange: set one",
-            Some(DeadLetterFallback::DropHead) => "overflow is drop-head: set it to reject-publish",
-        };
-        if let Some(times) = self.happened(reason) {
+        let reason = "the queue has no dead letter exchange: set one";
+        if settings.lacks_dead_letter_exchange
+            && let Some(times) = self.happened(reason)
+        {
             let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
             warn!(?vhost, ?queue, reason, times, "at-least-once dead lettering has no effect");
         }

@@ -35,7 +35,7 @@ const PAGE_BYTES: u64 = 1024 * 1024;
 pub(crate) enum Follow {
     /// Nothing.
     Nothing,
-    /// An exchange with a history has come into metadata.
+    /// An exchange with a history or a holding queue has come into metadata.
     Create { vhost: ShortStr, exchange: ShortStr },
     /// Something was bound to an exchange with a history.
     Replay { vhost: ShortStr, exchange: ShortStr, destination: Target },
@@ -45,7 +45,11 @@ impl Follow {
     /// Returns what follows from the command. One that declares an exchange with a history is told where to keep it.
     pub(crate) fn of(backend: &Backend, command: &mut Declare) -> Follow {
         match command {
-            Declare::DeclareExchange(c) if c.kind == ExchangeKind::RecentHistory.as_str() => {
+            Declare::DeclareExchange(c)
+                if [ExchangeKind::RecentHistory, ExchangeKind::DelayedMessage]
+                    .iter()
+                    .any(|kind| c.kind == kind.as_str()) =>
+            {
                 let machine = backend.metadata.read();
                 c.history =
                     choose_group(&*backend.groups, &machine, LeaderLocator::ClientLocal, metadata::Replicas::USUAL);
@@ -83,8 +87,9 @@ impl Follow {
 async fn create(backend: &Backend, vhost: &ShortStr, exchange: &ShortStr) -> Result<(), MetadataUnavailable> {
     let create = {
         let machine = backend.metadata.read();
-        let history = machine.history(vhost.as_bytes(), exchange.as_bytes());
-        history.map(|queue| (queue.group, queue.id, queue_config(&machine, queue.id)))
+        let own = machine.exchange(vhost.as_bytes(), exchange.as_bytes()).and_then(|exchange| exchange.history);
+        own.and_then(|queue| machine.queue_by_id(queue))
+            .map(|queue| (queue.group, queue.id, queue_config(&machine, queue.id)))
     };
     let Some((group, queue, config)) = create else { return Ok(()) };
     backend.ask(group, vec![Command::CreateQueue { queue, config }], Blob::default()).await.map(drop)

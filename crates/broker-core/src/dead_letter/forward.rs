@@ -5,26 +5,31 @@ mod answers;
 use std::sync::Arc;
 
 use capabilities::Capability;
-use message::Stored;
-use queue::{Command, DeadLetterSource, EnqueueOptions};
-use replication::DeadLetterBatch;
+use message::{DeadLetter, Stored};
+use metadata::{DeadLetterStrategy, Machine};
+use origin::Sender;
+use queue::{Command, DeadLetterSource, EnqueueOptions, ParkCause};
+use replication::{DeadLetterBatch, injected_bugs};
 use routing::Routes;
 use tokio::time::Instant;
 use tracing::error;
-use types::{GroupId, QueueId, RecordMeta, RecordParts, SeqRange, SessionId, ShortStr};
+use types::{GroupId, QueueId, SeqRange, SessionId, ShortStr};
 
 use super::{
     Input,
+    parked::ParkedQueues,
     pending::{Chunk, Finished, Pending, Source},
     retry::Retries,
     router::{self, Router},
-    settings::Settings,
+    settings::{self, Settings, Way},
     targets::Targets,
     waiting::{Letters, Waiting},
 };
 use crate::{
     message::{
         batch::Batch,
+        guard::Guard,
+        keys::KeyFinder,
         options,
         route::{Asks, Route},
     },
@@ -42,7 +47,9 @@ pub(crate) struct Worker {
     pending: Pending,
     waiting: Waiting,
     retries: Retries,
+    parked: ParkedQueues,
     routes: Routes,
+    keys: KeyFinder,
     /// The queues that were just held, because a letter of theirs has no route by metadata that may be stale.
     unchecked: Vec<QueueId>,
 }
@@ -61,7 +68,9 @@ impl Worker {
             pending: Pending::default(),
             waiting: Waiting::default(),
             retries: Retries::default(),
+            parked: ParkedQueues::default(),
             routes: Routes::new(),
+            keys: KeyFinder::default(),
             unchecked: Vec::new(),
         }
     }
@@ -71,7 +80,10 @@ impl Worker {
         match input {
             Input::Letters(group, batch) => self.begin(backend, group, batch),
             Input::Replied(token, replies) => self.replied(backend, token, &replies),
-            Input::TopologyChanged => self.retries.hasten(Instant::now()),
+            Input::TopologyChanged => {
+                self.retries.hasten(Instant::now());
+                self.parked.topology_changed(Instant::now());
+            }
             Input::MetadataChecked(queue) => self.waiting.release(queue),
             // The task is over before it gets here.
             Input::Closed => {}
@@ -110,13 +122,17 @@ impl Worker {
         if machine.queue_by_id(queue).is_some_and(metadata::Queue::is_state) {
             letters.iter_mut().for_each(|(letter, _)| letter.reason = queue::DeathReason::Will);
         }
-        // Either may be behind: the queue's own settings, or this node's metadata, which may not have the queue yet.
-        let at_least_once =
-            in_flight.is_some() || Settings::of(&machine, queue).is_some_and(|settings| settings.at_least_once);
+        let mut strategy = settings::strategy_of(&machine, queue, in_flight.is_some());
+        if strategy == DeadLetterStrategy::Park && injected_bugs::default_strategy_drops() {
+            strategy = DeadLetterStrategy::AtMostOnce;
+        }
         let in_flight = in_flight.filter(|_| machine.has(Capability::DeadLettersInFlight)).unwrap_or_default();
         let vhost = machine.queue_by_id(queue).map(|queue| queue.vhost.clone()).unwrap_or_default();
         drop(machine);
-        let source = Source { group, term, queue, at_least_once };
+        let source = Source { group, term, queue, strategy };
+        if letters.is_empty() {
+            return self.parked.inherit(Instant::now(), source);
+        }
         self.retries.forget(source, &Vec::from_iter(letters.iter().map(|(letter, _)| letter.number)));
         let begin = |(letter, record)| Some((self.pending.begin(source, letter)?, letter, record));
         let left = letters.into_iter().filter_map(begin).collect();
@@ -139,7 +155,10 @@ impl Worker {
             let machine = backend.metadata.read();
             let table = backend.tables.read();
             let settings = Settings::of(&machine, queue);
-            if settings.is_none() && is_in_doubt && !letters.left.is_empty() {
+            // The default exchange has no bindings that this node could lack.
+            let is_default = |settings: &Settings| settings.way == Way::Dead(ShortStr::EMPTY);
+            let is_known = settings.as_ref().is_some_and(|it| is_default(it) || backend.metadata.has_lease());
+            if !is_known && is_in_doubt && !letters.left.is_empty() {
                 return self.unchecked.push(queue);
             }
             let has_guards = backend.senders.has_guards();
@@ -151,14 +170,15 @@ impl Worker {
             {
                 taken += 1;
                 let paused = letters.paused.take();
-                let (Some(settings), Ok(stored)) = (&settings, Stored::decode(record.clone())) else {
-                    finished.extend(self.pending.unrouted(id));
+                let Some(settings) = settings.as_ref().filter(|_| !self.pending.has_unknown_takers(id)) else {
+                    finished.extend(self.pending.unrouted(id, ParkCause::NoExchange));
                     continue;
                 };
-                let has_died_before = stored.is_dead_letter;
-                let Ok(mut rewritten) = settings.rewrite(stored, &letter, &backend.senders) else {
+                let rewrite =
+                    |stored: Stored| Ok((stored.is_dead_letter, settings.rewrite(stored, &letter, &backend.senders)?));
+                let Ok((has_died_before, mut rewritten)) = Stored::decode(record.clone()).and_then(rewrite) else {
                     error!(queue_id = %queue, number = letter.number, "a stored message cannot be read");
-                    finished.extend(self.pending.unrouted(id));
+                    finished.extend(self.pending.unrouted(id, ParkCause::Unroutable));
                     continue;
                 };
                 if let Some(paused) = paused.filter(|paused| paused.1 == *settings) {
@@ -174,27 +194,15 @@ impl Worker {
                     self.unchecked.push(queue);
                     break;
                 }
-                let stamp = rewritten.stored.stamp.clone();
                 if has_guards {
-                    let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
-                    let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
-                    let guard = if settings.exchange.is_some() { guard } else { guard.direct() };
-                    guard.restrict(Some((&rewritten.stored.message.exchange, &self.routes)), Arc::make_mut(&mut route));
+                    restrict(backend, &machine, settings, &rewritten, &self.routes, &mut route);
                 }
                 // A loop that copies its letters would fill the disk, since no publisher is involved.
                 if is_over_quota && has_died_before && route.queue_count() > 1 {
                     finished.extend(self.pending.postpone(id));
                     continue;
                 }
-                let delay = options::delay(if route.is_delayed() { rewritten.stored.take_delay_ms() } else { None });
-                // Only a will still has an expiration.
-                let ttl_ms =
-                    settings.exchange.is_none().then(|| rewritten.stored.view().options().ok()?.ttl_ms).flatten();
-                let is_qos0 = settings.exchange.is_none() && is_qos0(&rewritten.stored);
-                let options =
-                    EnqueueOptions { priority: rewritten.priority, ttl_ms, is_qos0, ..EnqueueOptions::default() };
-                let (parts, meta) = (rewritten.stored.parts(), rewritten.stored.meta(&stamp));
-                finished.extend(self.gather(&mut drafts, id, route, (&parts, &meta), Asks { options, delay }));
+                finished.extend(self.gather(backend, &mut drafts, id, route, (&settings.way, &mut rewritten)));
             }
         }
         for draft in drafts {
@@ -206,20 +214,36 @@ impl Worker {
     /// Adds the letter to the chunks of its targets. Returns it when there is nothing to wait for.
     fn gather(
         &mut self,
+        backend: &Backend,
         drafts: &mut Vec<Draft>,
         id: u64,
         route: Arc<Route>,
-        (parts, meta): (&RecordParts<'_>, &RecordMeta<&[u8]>),
-        asks: Asks,
+        (way, letter): (&Way, &mut DeadLetter),
     ) -> Option<Finished> {
-        if route.parts.is_empty() {
-            return self.pending.unrouted(id);
+        let is_due = matches!(way, Way::Due(_));
+        if route.parts.is_empty() && is_due {
+            crate::metrics::unroutable_when_due();
+            return self.pending.unwanted(id);
         }
+        if route.parts.is_empty() {
+            return self.pending.unrouted(id, ParkCause::Unroutable);
+        }
+        let delay = options::delay(if route.is_delayed() { letter.stored.take_delay_ms() } else { None });
+        let (asks, stored) = (Asks { options: options_of(way, letter), delay }, &letter.stored);
+        let keys = if is_due {
+            self.keys.find(&backend.deduplicating, Sender::of(&stored.stamp).user, &route, stored.view())
+        } else {
+            &[]
+        };
+        let key_for = |queue| keys.binary_search_by_key(&queue, |(queue, _)| *queue).ok().map(|at| keys[at].1);
+        let (parts, meta) = (stored.parts(), stored.meta(&stored.stamp));
         let route = router::without(route, &self.pending.reached(id));
         for (at, part) in route.parts.iter().enumerate() {
             self.pending.expect(id);
             let draft = draft_of(drafts, part.group);
-            draft.batch.push(part, parts, meta, asks);
+            let queues =
+                part.runs(asks).map(|(queue, options)| (queue, EnqueueOptions { key: key_for(queue), ..options }));
+            draft.batch.push_to(queues, &parts, &meta);
             draft.letters.push((id, Targets::new(Arc::clone(&route), at)));
         }
         if route.parts.is_empty() { self.pending.finish(id) } else { None }
@@ -253,6 +277,37 @@ fn draft_of(drafts: &mut Vec<Draft>, group: GroupId) -> &mut Draft {
         drafts.len() - 1
     });
     &mut drafts[at]
+}
+
+/// Takes the exchanges and queues out of a letter's route that `require-origin` closes to it.
+fn restrict(
+    backend: &Backend,
+    machine: &Machine,
+    settings: &Settings,
+    letter: &DeadLetter,
+    routes: &Routes,
+    route: &mut Arc<Route>,
+) {
+    let keys: Vec<_> = letter.routing_keys.iter().map(ShortStr::as_bytes).collect();
+    let guard = backend.senders.guard_of_stored(machine, settings.vhost.as_bytes(), &letter.stored.stamp, &keys);
+    let guard = match settings.way {
+        Way::Will => guard.direct(),
+        Way::Due(_) if !letter.stored.is_dead_letter => Guard { via: None, ..guard },
+        Way::Dead(_) | Way::Due(_) => guard,
+    };
+    guard.restrict(Some((settings.way.exchange(letter), routes)), Arc::make_mut(route));
+}
+
+/// Returns what a letter asks of its queues. A message that has died has no expiration any more.
+fn options_of(way: &Way, letter: &DeadLetter) -> EnqueueOptions {
+    let own = || letter.stored.view().options().unwrap_or_default();
+    match way {
+        Way::Dead(_) => EnqueueOptions { priority: letter.priority, ..EnqueueOptions::default() },
+        Way::Will => {
+            EnqueueOptions { ttl_ms: own().ttl_ms, is_qos0: is_qos0(&letter.stored), ..EnqueueOptions::default() }
+        }
+        Way::Due(_) => options::for_queues(&own()),
+    }
 }
 
 fn is_qos0(will: &Stored) -> bool {

@@ -5,7 +5,8 @@ use std::{
     time::Duration,
 };
 
-use queue::{DeadLetter, DeathReason, Enqueue, Reply, SlotRange};
+use metadata::DeadLetterStrategy;
+use queue::{DeadLetter, DeathReason, Enqueue, ParkCause, Reply, SlotRange};
 use replication::{Answer, ChunkReplies};
 use tokio::time::Instant;
 use types::{
@@ -21,7 +22,7 @@ use crate::message::ranges;
 const IN_FLIGHT_COST_MAX: usize = 8 * 1024 * 1024;
 
 /// Most dead letters of which it is remembered that some of their targets have them. Beyond that, the queue with the
-/// most such letters loses an entry, and that letter arrives a second time when it is tried again.
+/// most such letters loses an entry. That letter then arrives a second time if it is sent at-least-once, and else stays parked.
 const PARTLY_MAX: usize = 16 * 1024;
 /// A letter that is not tried again for this long is evicted first: its queue is probably deleted, or led elsewhere.
 const PARTLY_IDLE_AFTER: Duration = Duration::from_secs(600);
@@ -44,6 +45,12 @@ struct Letter {
     reached: Vec<Targets>,
 }
 
+impl Letter {
+    fn is_partly_delivered(&self) -> bool {
+        !self.reached.is_empty() || self.letter.parked == Some(ParkCause::PartlyRefused)
+    }
+}
+
 /// The queue that a dead letter comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Source {
@@ -53,8 +60,8 @@ pub(crate) struct Source {
     pub(crate) term: u64,
     /// The queue.
     pub(crate) queue: QueueId,
-    /// What cannot be delivered stays in the queue.
-    pub(crate) at_least_once: bool,
+    /// What becomes of a letter that cannot be delivered.
+    pub(crate) strategy: DeadLetterStrategy,
 }
 
 /// What was submitted to one group. Slot by slot one letter of one source.
@@ -84,6 +91,8 @@ pub(crate) enum Fate {
     Dropped,
     /// It has to be tried again.
     Failed,
+    /// It has nowhere to go for now, and stays in its queue.
+    Parked(ParkCause),
 }
 
 /// A dead letter that is done with, for now.
@@ -97,6 +106,8 @@ pub(crate) struct Finished {
     pub(crate) reason: DeathReason,
     /// What has become of it.
     pub(crate) fate: Fate,
+    /// Set if it was parked before this try.
+    pub(crate) was_parked: bool,
 }
 
 /// What an answer brings about.
@@ -115,7 +126,7 @@ pub(crate) struct Pending {
     in_hand: BTreeSet<(Source, u64)>,
     chunks: HashMap<u64, Chunk>,
     /// Chunks whose group has not answered, with the time at which each is repeated. Under their old numbers, the letters
-    /// of the strategy `at-most-once` are neither lost nor doubled.
+    /// that are not sent at-least-once are neither lost nor doubled.
     stalled: VecDeque<(Instant, Chunk)>,
     /// Targets that have a letter which is to come again.
     partly: FairCache<QueueId, (Source, MessageRef), Vec<Targets>>,
@@ -163,12 +174,24 @@ impl Pending {
         self.in_flight_cost.has_room(vhost, gathered_cost)
     }
 
-    /// Ends a letter that has nowhere to go.
-    pub(crate) fn unrouted(&mut self, id: u64) -> Option<Finished> {
+    /// Ends a letter that has nowhere to go. One that some target has is done, unless its queue has just lost its exchange.
+    pub(crate) fn unrouted(&mut self, id: u64, cause: ParkCause) -> Option<Finished> {
         if let Some(letter) = self.letters.get_mut(&id) {
-            letter.failed = letter.reached.is_empty();
+            let may_go_on = cause == ParkCause::NoExchange && letter.source.strategy == DeadLetterStrategy::Park;
+            letter.failed = letter.reached.is_empty() || may_go_on;
         }
-        self.finish(id)
+        self.finish_for(id, cause)
+    }
+
+    /// Returns whether some targets have a letter, nobody knows which any more, and they must not get it twice.
+    pub(crate) fn has_unknown_takers(&self, id: u64) -> bool {
+        let is_forgotten = |letter: &Letter| letter.reached.is_empty() && letter.is_partly_delivered();
+        self.letters.get(&id).is_some_and(is_forgotten) && !self.is_at_least_once(id)
+    }
+
+    /// Ends a message that no queue takes, and that is no dead letter: nobody has to subscribe to it.
+    pub(crate) fn unwanted(&mut self, id: u64) -> Option<Finished> {
+        self.finish_as(id, Fate::Delivered)
     }
 
     /// Ends a letter that has to come again later, whatever its queue's strategy.
@@ -178,11 +201,18 @@ impl Pending {
 
     /// Ends a letter that is answered by all its targets, or that all have from earlier tries.
     pub(crate) fn finish(&mut self, id: u64) -> Option<Finished> {
+        self.finish_for(id, ParkCause::Refused)
+    }
+
+    fn finish_for(&mut self, id: u64, cause: ParkCause) -> Option<Finished> {
         let letter = self.letters.get(&id)?;
-        let fate = match (letter.failed, letter.source.at_least_once || letter.is_untaken) {
-            (false, _) => Fate::Delivered,
-            (true, false) => Fate::Dropped,
-            (true, true) => Fate::Failed,
+        let fate = match letter.source.strategy {
+            _ if !letter.failed => Fate::Delivered,
+            DeadLetterStrategy::Park if letter.is_partly_delivered() => Fate::Parked(ParkCause::PartlyRefused),
+            _ if letter.is_untaken => Fate::Failed,
+            DeadLetterStrategy::Park => Fate::Parked(cause),
+            DeadLetterStrategy::AtLeastOnce => Fate::Failed,
+            DeadLetterStrategy::AtMostOnce => Fate::Dropped,
         };
         self.finish_as(id, fate)
     }
@@ -190,10 +220,16 @@ impl Pending {
     fn finish_as(&mut self, id: u64, fate: Fate) -> Option<Finished> {
         let Letter { source, letter, reached, .. } = self.letters.remove(&id)?;
         self.in_hand.remove(&(source, letter.number));
-        if fate == Fate::Failed && !reached.is_empty() {
+        if matches!(fate, Fate::Failed | Fate::Parked(_)) && !reached.is_empty() {
             self.partly.insert(source.queue, (source, letter.message), reached, Instant::now().into_std());
         }
-        Some(Finished { source, number: letter.number, reason: letter.reason, fate })
+        Some(Finished {
+            source,
+            number: letter.number,
+            reason: letter.reason,
+            fate,
+            was_parked: letter.parked.is_some(),
+        })
     }
 
     /// Returns the letter's number.
@@ -201,9 +237,9 @@ impl Pending {
         self.letters.get(&id).map(|letter| letter.letter.number)
     }
 
-    /// Returns whether the letter stays in its queue until it is delivered.
+    /// Returns whether the letter is sent again and again until it is delivered.
     pub(crate) fn is_at_least_once(&self, id: u64) -> bool {
-        self.letters.get(&id).is_some_and(|letter| letter.source.at_least_once)
+        self.letters.get(&id).is_some_and(|letter| letter.source.strategy == DeadLetterStrategy::AtLeastOnce)
     }
 
     /// Returns the numbers in hand of a letter's queue if any chunk is stalled, and otherwise none.
@@ -251,7 +287,7 @@ impl Pending {
     pub(crate) fn answered(&mut self, token: u64, replies: &ChunkReplies) -> Option<Verdict> {
         let chunk = self.chunks.remove(&token)?;
         self.in_flight_cost.release(&chunk.vhost, chunk.cost);
-        let is_at_most_once = chunk.letters.first().is_some_and(|(id, _)| !self.is_at_least_once(*id));
+        let may_stall = chunk.letters.first().is_some_and(|(id, _)| !self.is_at_least_once(*id));
         let (rejected, missing, undelivered): (&[_], &[_], &[_]) = match replies {
             ChunkReplies::Applied(answers) => match answers.first() {
                 Some(Answer::Reply(Reply::NotTaken { rejected, missing })) => (rejected, missing, &[]),
@@ -262,7 +298,7 @@ impl Pending {
                 return Some(Verdict::Again(Chunk { is_repeat: true, ..chunk }));
             }
             // A node's memory may be gone for good.
-            ChunkReplies::Unavailable if is_at_most_once && chunk.group.local_node().is_none() => {
+            ChunkReplies::Unavailable if may_stall && chunk.group.local_node().is_none() => {
                 self.stalled.push_back((Instant::now() + STALLED_FOR, chunk));
                 return None;
             }
@@ -282,7 +318,8 @@ impl Pending {
                 letter.failed = true;
             } else {
                 // Perhaps none of its targets is left. Those that have it are skipped when it is routed anew.
-                letter.failed |= failed.is_some() || (letter.source.at_least_once && is_in(missing));
+                let is_kept = letter.source.strategy != DeadLetterStrategy::AtMostOnce;
+                letter.failed |= failed.is_some() || (is_kept && is_in(missing));
                 letter.reached.extend(targets.without(failed).filter(|_| !chunk.is_repeat));
             }
             letter.due -= 1;
@@ -299,9 +336,11 @@ mod tests {
     use super::*;
 
     fn begin(pending: &mut Pending, queue: u64, number: u64) -> u64 {
-        let source = Source { group: GroupId(1), term: 1, queue: QueueId(queue), at_least_once: true };
+        let source =
+            Source { group: GroupId(1), term: 1, queue: QueueId(queue), strategy: DeadLetterStrategy::AtLeastOnce };
         let (message, died_at) = (MessageRef { index: number, slot: 0 }, types::Timestamp(0));
-        let letter = DeadLetter { number, message, reason: DeathReason::Will, died_at, delivery_count: 0 };
+        let letter =
+            DeadLetter { number, message, reason: DeathReason::Will, died_at, delivery_count: 0, parked: None };
         pending.begin(source, letter).unwrap()
     }
 

@@ -8,9 +8,9 @@ use types::QueueId;
 use super::pending::Source;
 
 /// The first pause. A target that is full, or a binding that is missing, is not mended sooner.
-const PAUSE_FIRST: Duration = Duration::from_millis(250);
+pub(super) const PAUSE_FIRST: Duration = Duration::from_millis(250);
 /// The longest pause: what an operator who mends it has to wait for.
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// A dead letter that waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,7 +83,8 @@ mod tests {
 
     use super::*;
 
-    const SOURCE: Source = Source { group: GroupId(1), term: 1, queue: QueueId(1), at_least_once: true };
+    const SOURCE: Source =
+        Source { group: GroupId(1), term: 1, queue: QueueId(1), strategy: metadata::DeadLetterStrategy::AtLeastOnce };
 
     #[test]
     fn pauses_grow_until_a_letter_is_delivered() {

@@ -13,7 +13,7 @@ use routing::{Message, RouteOutcome, Routes, Table};
 use tracing::debug;
 use types::{QueueId, ShortStr};
 
-use super::settings::Settings;
+use super::settings::{Settings, Way};
 use crate::{message::route::Route, time_slice::ROUTING_STEPS};
 
 /// Routes the dead letters of one queue, while metadata and routing table do not change.
@@ -51,7 +51,7 @@ impl<'a> Router<'a> {
 
     fn find(&mut self, settings: &Settings, letter: &DeadLetter, routes: &mut Routes) -> Option<Arc<Route>> {
         let Some((key, more_keys)) = letter.routing_keys.split_first() else { return Some(Arc::default()) };
-        let known = self.known.as_mut().filter(|_| more_keys.is_empty() && settings.exchange.is_some());
+        let known = self.known.as_mut().filter(|_| more_keys.is_empty() && settings.way != Way::Will);
         if let Some(route) = known.as_ref().and_then(|known| known.get(key)) {
             return Some(Arc::clone(route));
         }
@@ -62,10 +62,11 @@ impl<'a> Router<'a> {
             random: rand::random(),
             ..Message::with_key(key.as_bytes())
         };
-        let (vhost, exchange) = (settings.vhost.as_bytes(), letter.stored.message.exchange.as_bytes());
+        let (vhost, exchange) = (settings.vhost.as_bytes(), settings.way.exchange(letter).as_bytes());
         let outcome = self.table.route_part(vhost, exchange, &message, routes, ROUTING_STEPS)?;
         let RouteOutcome::Routed(routed) = outcome else { return Some(Arc::default()) };
-        let route = Arc::new(Route::of(routes));
+        let held = Route::held(routes, self.machine, vhost, !more_keys.is_empty());
+        let route = Arc::new(held.unwrap_or_else(|| Route::of(routes)));
         if let Some(known) = known.filter(|_| routed.cacheable) {
             known.insert(key.clone(), Arc::clone(&route));
         }

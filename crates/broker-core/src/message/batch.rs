@@ -52,9 +52,19 @@ impl Batch {
 
     /// Adds a message for these queues.
     pub(crate) fn push(&mut self, part: &RoutePart, parts: &RecordParts<'_>, meta: &RecordMeta<&[u8]>, asks: Asks) {
+        self.push_to(part.runs(asks), parts, meta);
+    }
+
+    /// Adds a message with its own options for each queue.
+    pub(crate) fn push_to(
+        &mut self,
+        queues: impl Iterator<Item = (types::QueueId, queue::EnqueueOptions)>,
+        parts: &RecordParts<'_>,
+        meta: &RecordMeta<&[u8]>,
+    ) {
         let slot = self.blob.push_with_meta(parts, meta);
         self.enqueue.sizes.push(body_size(parts.body));
-        self.cost += self.open_runs.add(&mut self.enqueue.runs, slot, part.runs(asks));
+        self.cost += self.open_runs.add(&mut self.enqueue.runs, slot, queues);
     }
 
     /// Returns what is to be submitted.

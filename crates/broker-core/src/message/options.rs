@@ -5,7 +5,7 @@ use message::{Edits, Options, View};
 use queue::{Delay, EnqueueOptions};
 use types::ShortStr;
 
-use super::route::Asks;
+use super::route::{Asks, Route};
 use crate::{failure::Failure, reply_to};
 
 /// The options of a message that is being published.
@@ -43,9 +43,9 @@ impl MessageOptions {
     }
 
     /// Returns what the message asks of its queues, and what is stored in place of the properties that came.
-    /// `is_delayed`: some of its queues are behind an exchange that delays.
-    pub(crate) fn finish(mut self, message: View<'_>, is_delayed: bool) -> (Asks, Option<Bytes>) {
-        self.edits.passed_delay_ms = self.delay_ms.filter(|_| is_delayed);
+    pub(crate) fn finish(mut self, message: View<'_>, route: &Route) -> (Asks, Option<Bytes>) {
+        self.edits.passed_delay_ms = self.delay_ms.filter(|_| route.is_delayed());
+        self.edits.strips_bcc &= !route.is_only_held;
         (Asks { options: self.options, delay: delay(self.edits.passed_delay_ms) }, self.edits.apply(message))
     }
 }

@@ -1,6 +1,6 @@
 //! Where a message goes: the queues that routing has found, by the group that they live in.
 
-use metadata::ExchangeKind;
+use metadata::{ExchangeKind, Machine};
 use queue::{Delay, EnqueueOptions};
 use routing::{QueueRef, Routes};
 use types::{GroupId, QueueId};
@@ -16,6 +16,8 @@ pub(crate) struct Route {
     /// Whether the message has a destination. One that is only kept in a history has none; a reply whose asker is gone
     /// has.
     pub(crate) is_routed: bool,
+    /// Set if all its queues are the holding queues of exchanges, which no consumer reads.
+    pub(crate) is_only_held: bool,
 }
 
 /// The queues of a route that are in one group. Not without any.
@@ -52,7 +54,7 @@ pub(crate) struct Asks {
 impl Route {
     /// Makes a route of what routing has found.
     pub(crate) fn of(routes: &Routes) -> Self {
-        let mut route = Route { parts: Vec::new(), is_routed: !routes.is_empty() };
+        let mut route = Route { parts: Vec::new(), is_routed: !routes.is_empty(), is_only_held: false };
         for target in routes.queues() {
             route.part(target.group).queues.push(target.queue);
         }
@@ -62,6 +64,28 @@ impl Route {
             route.part(target.group).special.push(Special { queue: target.queue, is_delayed, is_history });
         }
         route.sorted()
+    }
+
+    /// Makes a route that ends in the holding queues of the exchanges that delay the message; `None` if one has none. That is
+    /// also so if a message with more keys goes to other queues at once: those must not get the `BCC` that its routing needs.
+    pub(crate) fn held(routes: &Routes, machine: &Machine, vhost: &[u8], has_more_keys: bool) -> Option<Self> {
+        let at_once = routes.histories().iter().filter(|(_, is_delayed)| !is_delayed);
+        if routes.delaying().is_empty() || (has_more_keys && routes.queues().len() + at_once.clone().count() > 0) {
+            return None;
+        }
+        let mut route = Route { is_routed: true, ..Route::default() };
+        for target in routes.queues() {
+            route.part(target.group).queues.push(target.queue);
+        }
+        for (target, _) in at_once {
+            route.part(target.group).special.push(Special { queue: target.queue, is_delayed: false, is_history: true });
+        }
+        for exchange in routes.delaying() {
+            let queue = machine.holding_queue(vhost, exchange.as_bytes())?;
+            route.part(queue.group).special.push(Special { queue: queue.id, is_delayed: true, is_history: false });
+        }
+        route.is_only_held = route.queue_count() == routes.delaying().len();
+        Some(route.sorted())
     }
 
     fn sorted(mut self) -> Self {
@@ -111,12 +135,12 @@ impl Route {
         let mut parts = self.parts.clone();
         parts.retain_mut(|part| part.retain(|queue| queue != gone));
         let is_routed = parts.iter().any(|part| part.destinations().next().is_some());
-        Route { parts, is_routed }
+        Route { parts, is_routed, is_only_held: self.is_only_held }
     }
 
     /// Returns the route to those queues for which `group_of` names a group, given their present one.
     pub(crate) fn regrouped(&self, mut group_of: impl FnMut(GroupId, QueueId) -> Option<GroupId>) -> Route {
-        let mut route = Route { parts: Vec::new(), is_routed: self.is_routed };
+        let mut route = Route { parts: Vec::new(), ..*self };
         for part in &self.parts {
             for &queue in &part.queues {
                 if let Some(group) = group_of(part.group, queue) {

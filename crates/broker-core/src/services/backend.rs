@@ -21,6 +21,8 @@ pub(crate) struct Backend {
     pub(crate) counts: Arc<dyn Counts>,
     /// The routing table.
     pub(crate) tables: Arc<Tables>,
+    /// The queues that drop duplicates.
+    pub(crate) deduplicating: Arc<super::deduplicating::DeduplicatingQueues>,
     /// Stamps and guards messages.
     pub(crate) senders: Arc<Senders>,
     /// Where answers are heard.

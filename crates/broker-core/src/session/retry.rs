@@ -92,10 +92,17 @@ pub(crate) fn is_in_doubt(cx: &Context<'_, impl Protocol>, publish: &Publish) ->
     !cx.knows_all && is_told(publish) && !cx.shared.client.services.metadata_barrier().is_fresh()
 }
 
-/// Returns whether a message has to wait until this node has caught up after a pause, whichever queues it would reach now.
-pub(crate) fn follows_pause(cx: &Context<'_, impl Protocol>, publish: &Publish) -> bool {
+/// Returns whether a message has to wait until this node has caught up, whichever queues it would reach now: after a pause, and
+/// while the node may lack bindings. A queue that the default exchange names tells by itself whether it still exists.
+pub(crate) fn may_lack_bindings(cx: &Context<'_, impl Protocol>, publish: &Publish) -> bool {
+    if cx.knows_all || !is_told(publish) {
+        return false;
+    }
     let services = &cx.shared.client.services;
-    !cx.knows_all && is_told(publish) && services.metadata_barrier().has_paused(&*services.backend().metadata)
+    let (barrier, metadata) = (services.metadata_barrier(), &*services.backend().metadata);
+    let needs_lease = !publish.exchange.is_empty() && (publish.confirm_seq.is_some() || publish.transactional);
+    barrier.has_paused(metadata)
+        || (needs_lease && !metadata.has_lease() && !barrier.is_fresh() && !injected_bugs::confirm_without_lease())
 }
 
 /// Whether somebody is told what becomes of a message, so that it matters whether a queue that this node has not heard

@@ -9,7 +9,7 @@ use amqp_codec::{
 use broker::Broker;
 use bytes::Bytes;
 use metadata::{DeclareQueue, Home};
-use queue::{Command, DeadLetter, DeathReason};
+use queue::{Command, DeadLetter, DeathReason, ParkCause};
 use replication::{DeadLetterBatch, Sessions};
 use types::{BlobBuilder, FieldTable, FieldValue, GroupId, MessageRef, QueueId, RecordParts, SeqRange, Timestamp};
 
@@ -61,7 +61,7 @@ pub(crate) fn died_with(
         body: &[Bytes::copy_from_slice(body.as_bytes())],
     });
     let message = MessageRef { index: number, slot: 0 };
-    let letter = DeadLetter { number, message, reason, died_at: Timestamp(7_000), delivery_count: 0 };
+    let letter = DeadLetter { number, message, reason, died_at: Timestamp(7_000), delivery_count: 0, parked: None };
     (letter, builder.finish().record(0).unwrap())
 }
 
@@ -71,7 +71,15 @@ pub(crate) fn tell(broker: &Arc<Broker>, queue: QueueId, letters: Vec<(DeadLette
 
 /// Waits until the source was told something about dead letters that was not told before.
 pub(crate) async fn told(fake: &Arc<Fake>) -> Vec<Command> {
-    let of_dead = |command: &Command| matches!(command, Command::SettleDead { .. } | Command::RetryDead { .. });
+    let of_dead = |command: &Command| {
+        matches!(
+            command,
+            Command::SettleDead { .. }
+                | Command::RetryDead { .. }
+                | Command::ParkDead { .. }
+                | Command::TryParked { .. }
+        )
+    };
     for _ in 0..2_000 {
         let log = fake.log();
         let commands: Vec<Command> =
@@ -91,6 +99,10 @@ pub(crate) fn settled(queue: QueueId, first: u64, last: u64) -> Command {
 
 pub(crate) fn retried(queue: QueueId, number: u64) -> Command {
     Command::RetryDead { queue, ranges: vec![SeqRange::one(number)] }
+}
+
+pub(crate) fn parked(queue: QueueId, number: u64, cause: ParkCause) -> Command {
+    Command::ParkDead { queue, ranges: vec![SeqRange::one(number)], cause }
 }
 
 pub(crate) fn bodies(fake: &Arc<Fake>) -> Vec<(GroupId, Vec<u64>)> {
@@ -152,7 +164,8 @@ async fn letters_that_are_told_twice_are_submitted_once() {
 #[tokio::test]
 async fn at_most_once_drops_what_has_nowhere_to_go() {
     let (fake, broker) = Fake::start();
-    let queue = declare(&fake, "q", &[("x-dead-letter-exchange", "missing")]);
+    let queue =
+        declare(&fake, "q", &[("x-dead-letter-exchange", "missing"), ("x-dead-letter-strategy", "at-most-once")]);
     tell(&broker, queue, vec![died(4, DeathReason::Expired, "q", "x")]);
     assert_eq!(told(&fake).await, [settled(queue, 4, 4)]);
 }
@@ -163,7 +176,7 @@ async fn a_circle_without_a_rejection_ends() {
     let queue = declare(&fake, "q", &[("x-dead-letter-exchange", "")]);
     fake.clear_log();
     tell(&broker, queue, vec![died(1, DeathReason::Expired, "q", "x")]);
-    assert_eq!(told(&fake).await, [settled(queue, 1, 1)]);
+    assert_eq!(told(&fake).await, [parked(queue, 1, ParkCause::Unroutable)]);
     tell(&broker, queue, vec![died(2, DeathReason::Rejected, "q", "y")]);
     for _ in 0..10 {
         tokio::task::yield_now().await;

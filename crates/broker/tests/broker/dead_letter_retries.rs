@@ -11,7 +11,7 @@ use types::{FieldValue, QueueId, SeqRange};
 
 use crate::{
     client::{Client, short},
-    dead_letter::{declare, declare_with, died, retried, settled, told},
+    dead_letter::{declare, declare_with, died, parked, retried, settled, told},
     fake::{Fake, SHARDS},
 };
 
@@ -79,7 +79,7 @@ async fn only_the_full_queue_of_a_group_is_tried_again() {
 async fn a_node_whose_metadata_lacks_the_source_keeps_its_letters() {
     let (fake, broker) = Fake::start();
     tell(&broker, QueueId(99), 1, 1, SeqRange::one(1));
-    assert_eq!(told(&fake).await, [retried(QueueId(99), 1)]);
+    assert_eq!(told(&fake).await, [parked(QueueId(99), 1, queue::ParkCause::NoExchange)]);
 }
 
 #[tokio::test(start_paused = true)]

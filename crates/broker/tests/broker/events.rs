@@ -128,3 +128,13 @@ async fn logins_alarms_and_changes_of_queues_are_told() {
     assert_eq!(text(of("queue.created"), "name"), "q");
     assert_eq!(of("queue.created").get("durable"), Some(&FieldValue::Bool(true)));
 }
+
+#[tokio::test]
+async fn the_late_effect_of_a_purge_is_told() {
+    let (_fake, broker) = Fake::start();
+    let mut listener = listener(&broker, "queue.purged_late").await;
+    let queue = broker.read_metadata().queue(b"/", b"events").unwrap().id;
+    replication::Sessions::purged_late(&*broker, queue, 7);
+    let [(_, headers)] = &events(&mut listener).await[..] else { panic!("not one event") };
+    assert_eq!((text(headers, "name"), headers.get("messages")), ("events".into(), Some(&FieldValue::I64(7))));
+}

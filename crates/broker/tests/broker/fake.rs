@@ -60,6 +60,7 @@ struct State {
     ack_order: replication::AckOrder,
     metadata_is_down: bool,
     lacks_majority: bool,
+    lacks_lease: bool,
     pauses: u32,
     old_member: Option<String>,
     is_holding_metadata: bool,
@@ -168,6 +169,10 @@ impl Fake {
     /// From now on no majority answers, or it does again.
     pub(crate) fn set_metadata_down(&self, is_down: bool) {
         self.state.lock().metadata_is_down = is_down;
+    }
+
+    pub(crate) fn lose_lease(&self) {
+        self.state.lock().lacks_lease = true;
     }
 
     pub(crate) fn set_lacks_majority(&self, lacks_majority: bool) {
@@ -680,6 +685,10 @@ impl Counts for Fake {
 impl Metadata for Fake {
     fn pauses(&self) -> u32 {
         self.state.lock().pauses
+    }
+
+    fn has_lease(&self) -> bool {
+        !self.state.lock().lacks_lease
     }
 
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {

@@ -357,6 +357,27 @@ async fn what_was_done_to_a_queue_is_not_done_to_the_next_of_that_name_when_the_
 
 #[tokio::test]
 async fn after_a_pause_a_message_gets_the_bindings_that_were_made_meanwhile() {
+    gets_the_bindings_that_were_made_meanwhile(Fake::pause).await;
+}
+
+#[tokio::test]
+async fn without_a_lease_a_message_gets_the_bindings_that_were_made_meanwhile() {
+    gets_the_bindings_that_were_made_meanwhile(Fake::lose_lease).await;
+}
+
+#[tokio::test]
+async fn the_default_exchange_needs_no_lease() {
+    let (fake, broker) = Fake::start();
+    let mut publisher = Client::connect(&broker).await;
+    publisher.declare("q").await;
+    publisher.select_confirms().await;
+    fake.hold_metadata();
+    fake.lose_lease();
+    publisher.publish("", "q", "m");
+    publisher.expect::<basic::Ack>().await;
+}
+
+async fn gets_the_bindings_that_were_made_meanwhile(fall_behind: fn(&Fake)) {
     let (fake, broker) = Fake::start();
     let (mut binder, mut publisher) = (Client::connect(&broker).await, Client::connect(&broker).await);
     let bind = |queue| queue::Bind {
@@ -374,7 +395,7 @@ async fn after_a_pause_a_message_gets_the_bindings_that_were_made_meanwhile() {
     fake.hold_metadata();
     binder.send(1, bind("new"));
     binder.heard_so_far().await;
-    fake.pause();
+    fall_behind(&fake);
     publisher.publish("amq.fanout", "", "m");
     both_held(&fake, &mut binder, &mut publisher).await;
     fake.release_metadata();

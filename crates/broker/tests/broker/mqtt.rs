@@ -221,3 +221,30 @@ async fn a_bridge_gets_the_retain_flag_and_none_of_its_own_messages() {
         assert!(matches!(&bridge.take().await[..], [Packet::Publish(one)] if one.retain && one.payload == "m"));
     }
 }
+
+#[tokio::test]
+async fn a_session_that_was_stored_with_the_old_default_expiry_is_kept() {
+    const DAY_S: u32 = 86_400;
+    for (expiry_s_max, is_kept) in [(DAY_S, true), (DAY_S - 1, false)] {
+        let (fake, broker) = Fake::start();
+        let config = Config { session_expiry_s_max: expiry_s_max, ..Config::default() };
+        let (mut peer, _) = Peer::connect(&broker, config, persistent(Version::V311)).await;
+        peer.ask(&subscribe("a/b", Qos::AtLeastOnce)).await;
+        peer.hang_up().await;
+        drop(peer);
+        for queue in broker.sessions_of_a_day() {
+            broker.keep_session(queue).await.unwrap();
+            // The fake does not pass changed settings on to its groups.
+            let group = broker.read_metadata().queue_by_id(queue).unwrap().group;
+            let config = replication::queue_config(&broker.read_metadata(), queue);
+            let commands = vec![queue::Command::ConfigureQueue { queue, config }];
+            broker.groups().submit(group, fake.log()[0].session, u64::MAX, commands, types::Blob::default());
+        }
+        assert_eq!(broker.sessions_of_a_day(), []);
+        (0..3).for_each(|_| fake.pass_ms(u64::from(DAY_S) * 1000));
+        let (mut peer, answers) = Peer::connect(&broker, Config::default(), persistent(Version::V311)).await;
+        assert!(matches!(answers[..], [Packet::ConnAck { session_present, .. }] if session_present == is_kept));
+        let answers = peer.ask(&Packet::Publish(message(Qos::AtMostOnce, "m"))).await;
+        assert_eq!(answers.len(), usize::from(is_kept), "{answers:?}");
+    }
+}

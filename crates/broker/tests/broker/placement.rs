@@ -96,7 +96,7 @@ async fn at_least_once_without_effect_is_warned_about_whether_it_is_declared_or_
     for (settings, reason) in [
         (vec![strategy, exchange, reject], None),
         (vec![exchange], None),
-        (vec![strategy, exchange], Some("overflow is drop-head: set it to reject-publish")),
+        (vec![strategy, exchange], None),
         (vec![strategy], Some("the queue has no dead letter exchange: set one")),
     ] {
         for is_policy in [false, true] {

@@ -13,8 +13,18 @@ const TABLE_BODY: u64 = 60;
 /// The part of a body that a terminal shows. Unit: bytes.
 const TERMINAL_BODY: u64 = 64 * 1024;
 /// The fields that stand before a message's properties.
-const HEAD: [&str; 8] =
-    ["id", "origin", "origin_unverified", "delayed_until", "sender.user", "exchange", "routing_key", "payload_bytes"];
+const HEAD: [&str; 10] = [
+    "id",
+    "origin",
+    "origin_unverified",
+    "delayed_until",
+    "parked.reason",
+    "parked.cause",
+    "sender.user",
+    "exchange",
+    "routing_key",
+    "payload_bytes",
+];
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Bodies {

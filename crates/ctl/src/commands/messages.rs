@@ -20,7 +20,7 @@ use crate::{
 pub(crate) enum Messages {
     /// Publishes one persistent message, and fails if no queue takes it; needs --user, who is its sender
     Publish(publish::Publish),
-    /// Lists ready and delayed messages without changing them
+    /// Lists ready, delayed and parked messages without changing them
     Search {
         #[command(flatten)]
         source: Source,
@@ -30,7 +30,7 @@ pub(crate) enum Messages {
         #[command(flatten)]
         bodies: Bodies,
     },
-    /// Deletes messages without dead-lettering them; needs --selector or --id
+    /// Deletes messages without dead-lettering them; needs --selector, --id or --parked
     Delete(Change),
     /// Moves messages to another queue
     Move {
@@ -40,7 +40,7 @@ pub(crate) enum Messages {
         #[arg(long)]
         to: String,
     },
-    /// Returns dead letters to the queues that they came from
+    /// Returns dead letters to the queues that they came from, and makes parked messages ready again
     Return(Change),
 }
 
@@ -51,6 +51,12 @@ pub(crate) struct Source {
     /// A JMS selector on headers and properties, such as "tenant = 'acme'"
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     selector: Option<String>,
+    /// The name is that of a delayed message exchange, whose waiting messages are meant
+    #[arg(long)]
+    exchange: bool,
+    /// Only parked messages
+    #[arg(long)]
+    parked: bool,
     /// The virtual host
     #[arg(long, short = 'p', default_value = VHOST)]
     vhost: String,
@@ -77,13 +83,18 @@ pub(super) fn act(client: &Client, command: &Messages, format: Format) -> Result
         Messages::Search { source, count, bodies } => source.search(client, count.get(), bodies, format),
         Messages::Delete(change) => change.show(&change.run(client, "delete", None)?, "deleted", format),
         Messages::Move { change, to } => change.show(&change.run(client, "move", Some(to))?, "moved", format),
+        Messages::Return(change) if change.source.exchange => bail!("only a queue has messages to return"),
         Messages::Return(change) => change.show(&change.run(client, "return", None)?, "returned", format),
     }
 }
 
 impl Source {
     fn path(&self, action: &str) -> String {
-        format!("quorate/queues/{}/{}/messages/{action}", part(&self.vhost), part(&self.queue))
+        format!("quorate/{}/messages/{action}", self.object())
+    }
+
+    fn object(&self) -> String {
+        format!("{}/{}/{}", if self.exchange { "exchanges" } else { "queues" }, part(&self.vhost), part(&self.queue))
     }
 
     fn selector(&self) -> &str {
@@ -99,7 +110,8 @@ impl Source {
 
     fn search(&self, client: &Client, count: u64, bodies: &Bodies, format: Format) -> Result<String> {
         let truncate = bodies.bytes_max(format);
-        let path = format!("{}?selector={}&truncate={truncate}", self.path("search"), part(self.selector()));
+        let parked = if self.parked { "&parked=true" } else { "" };
+        let path = format!("{}?selector={}&truncate={truncate}{parked}", self.path("search"), part(self.selector()));
         let count = usize::try_from(count)?;
         let mut progress = Progress::start();
         let mut messages: Vec<Value> = Vec::new();
@@ -119,7 +131,10 @@ impl Source {
                 *time = json!(time.as_u64().map(utc));
             }
         }
-        let paths = ["id", "origin", "delayed_until", "routing_key", "payload_bytes", "payload"];
+        let mut paths = vec!["id", "origin", "delayed_until", "routing_key", "payload_bytes", "payload"];
+        if messages.iter().any(|message| message.get("parked").is_some()) {
+            paths.splice(3..3, ["parked.reason", "parked.cause"]);
+        }
         terminal::print(&bodies.show(&messages, &paths, format));
         terminal::complain(&format!("{examined} examined, {} found", messages.len()));
         if cursor.is_some() {
@@ -138,15 +153,19 @@ impl Change {
         let mut progress = Progress::start();
         let mut sum = MessageReport::default();
         loop {
-            let body = json!({
+            let mut body = json!({
                 "selector": self.source.selector(), "id": self.id, "to": to, "dry_run": self.dry_run, "cursor": sum.next,
                 "count": self.count.map(|count| count.get() - sum.matched),
             });
+            // A node of release 0.5.0 refuses the field.
+            if self.source.parked {
+                body["parked"] = json!(true);
+            }
             let answer = match client.post_for(&self.source.path(action), &body) {
                 Ok(answer) => answer,
                 Err(error) if sum.next.is_none() => {
                     let path = |queue| format!("queues/{}/{}", part(&self.source.vhost), part(queue));
-                    let queues: Vec<_> = [&*self.source.queue].into_iter().chain(to).map(path).collect();
+                    let queues: Vec<_> = [self.source.object()].into_iter().chain(to.map(path)).collect();
                     return Err(missing::among(client, error, &queues).into());
                 }
                 Err(error) => return Ok(MessageReport { stopped: Some(error.to_string()), next: None, ..sum }),

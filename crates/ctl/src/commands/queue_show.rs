@@ -79,6 +79,7 @@ fn facts(queue: &Queue) -> Vec<(&'static str, String)> {
         (if queue.kind == "stream" { "Retained" } else { "Ready" }, number(queue.counts.messages_ready)),
         ("Unacknowledged", number(queue.counts.messages_unacknowledged)),
         ("Delayed", number(statistics.map(|statistics| statistics.messages_delayed).filter(|count| *count > 0))),
+        ("Parked", number(statistics.map(|statistics| statistics.messages_parked).filter(|count| *count > 0))),
         ("Size", statistics.map(|statistics| amount(Some(statistics.message_bytes)))),
         ("Oldest message", statistics.and_then(|statistics| statistics.head_message_age).map(duration)),
         ("Consumers", number(queue.consumers.map(u64::from))),

@@ -115,8 +115,16 @@ fn reasons(progress: &Progress, is_repairing: bool) -> Vec<WaitReason> {
             "Wait, or find them with quorate ctl messages search.",
         ));
     }
-    if progress.stats.dead_letters.waiting > 0 {
-        let letters = counted(progress.stats.dead_letters.waiting, "dead letter");
+    let queue::DeadLetterStats { waiting, parked, .. } = progress.stats.dead_letters;
+    if parked > 0 {
+        reasons.push(reason(
+            "parked",
+            format!("The queue keeps {} out of delivery, and does not expire meanwhile.", counted(parked, "parked message")),
+            "See why with quorate ctl messages search --parked. Then mend the dead letter route, or return, move or delete them.",
+        ));
+    }
+    if waiting > parked {
+        let letters = counted(waiting - parked, "dead letter");
         reasons.push(reason(
             "dead_letters",
             format!("The queue still has to forward {letters}."),

@@ -21,8 +21,8 @@ use crate::{
 };
 
 /// The parameters that limit what a request does, in lower case and without `-` and `_`.
-const CONDITIONS: [&str; 10] =
-    ["dryrun", "ifempty", "ifunused", "selector", "filter", "id", "count", "limit", "cursor", "after"];
+const CONDITIONS: [&str; 11] =
+    ["dryrun", "ifempty", "ifunused", "selector", "parked", "filter", "id", "count", "limit", "cursor", "after"];
 
 /// A condition in a query. A value that is neither true nor false is refused.
 #[derive(Clone, Copy, Debug, Default)]

@@ -146,12 +146,20 @@ fn view(machine: &Machine, exchange: &metadata::Exchange) -> Exchange {
         internal: exchange.internal,
         arguments: fields::to_json(&exchange.arguments),
         policy: policy.map(ToString::to_string),
+        messages_delayed: None,
         message_stats: None,
     }
 }
 
 fn with_statistics(app: &App, mut view: Exchange, ranges: &Ranges) -> Value {
     view.message_stats = app.statistics.of_exchange(&view.vhost, &view.name, ranges);
+    let holding = app
+        .broker
+        .read_metadata()
+        .holding_queue(view.vhost.as_bytes(), view.name.as_bytes())
+        .map(|queue| (queue.group, queue.id));
+    let levels = holding.and_then(|(group, queue)| app.statistics.known_levels(group, queue));
+    view.messages_delayed = levels.map(|levels| levels.messages().total());
     json!(view)
 }
 

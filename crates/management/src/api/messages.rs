@@ -106,15 +106,27 @@ pub(super) fn routes() -> Routes {
         .post(Permitted, "Moves messages to another queue without losing any", move_on)
         .destructive(&["count"])
         .at("/quorate/queues/{vhost}/{name}/messages/search")
-        .get(Permitted, "Searches ready and delayed messages: `?selector=TEXT&cursor=NEXT&count=N`", search::list)
+        .get(
+            Permitted,
+            "Searches ready, delayed and parked messages: `?selector=TEXT&cursor=NEXT&count=N`",
+            search::list::<false>,
+        )
         .at("/quorate/queues/{vhost}/{name}/messages/delete")
-        .post(Permitted, "Deletes the messages that match a selector", change::delete)
+        .post(Permitted, "Deletes the messages that match a selector", change::delete::<false>)
         .destructive(change::CONDITIONS)
         .at("/quorate/queues/{vhost}/{name}/messages/move")
-        .post(Permitted, "Moves the messages that match a selector to another queue", change::move_to)
+        .post(Permitted, "Moves the messages that match a selector to another queue", change::move_to::<false>)
         .destructive(change::CONDITIONS)
         .at("/quorate/queues/{vhost}/{name}/messages/return")
         .post(Permitted, "Returns dead letters to the queues that they came from", change::return_to_origin)
+        .destructive(change::CONDITIONS)
+        .at("/quorate/exchanges/{vhost}/{name}/messages/search")
+        .get(Permitted, "Searches the messages that a delayed message exchange holds", search::list::<true>)
+        .at("/quorate/exchanges/{vhost}/{name}/messages/delete")
+        .post(Permitted, "Deletes those of them that match a selector", change::delete::<true>)
+        .destructive(change::CONDITIONS)
+        .at("/quorate/exchanges/{vhost}/{name}/messages/move")
+        .post(Permitted, "Moves those of them that match a selector to a queue", change::move_to::<true>)
         .destructive(change::CONDITIONS)
 }
 

@@ -74,6 +74,22 @@ impl Caller {
         }
     }
 
+    /// Returns the queue in which an exchange holds delayed messages. They are for any queue, so using them takes all rights to
+    /// the exchange but that to publish.
+    ///
+    /// # Errors
+    /// 404 for a missing exchange, 400 for one that holds no messages, 401 without those rights.
+    pub(super) async fn use_held(&self, app: &App, [vhost, name]: &[ShortStr; 2]) -> Result<QueueId, Failure> {
+        self.may(app, Access::Configure, Kind::Exchange, (vhost, name)).await?;
+        self.may(app, Access::Read, Kind::Exchange, (vhost, name)).await?;
+        self.may_use_topic(app, Access::Read, vhost, name, &broker_core::ALL_TOPICS).await?;
+        let machine = app.broker.read_metadata();
+        machine.exchange(vhost.as_bytes(), name.as_bytes()).ok_or_else(Failure::not_found)?;
+        let why = "only the type x-delayed-message does, from data format 6 on";
+        let queue = machine.holding_queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
+        queue.ok_or_else(|| Failure::bad_request(format!("exchange '{name}' holds no messages: {why}")))
+    }
+
     async fn may_all(&self, app: &App, vhost: &ShortStr, questions: Vec<Question>) -> Result<(), Failure> {
         for question in questions {
             tokio::task::coop::consume_budget().await;

@@ -15,6 +15,7 @@ pub(crate) struct Depth {
     pub(crate) ready_bytes: u64,
     pub(crate) unacked: u64,
     pub(crate) unacked_bytes: u64,
+    pub(crate) parked: u64,
     /// The messages in all states.
     pub(crate) total: u64,
     pub(crate) total_bytes: u64,
@@ -50,6 +51,7 @@ impl Depth {
             ready_bytes: stats.ready_bytes,
             unacked: stats.unacked,
             unacked_bytes: stats.unacked_bytes,
+            parked: stats.dead_letters.parked,
             consumers: stats.consumers.into(),
             total,
             total_bytes: levels.bytes(),
@@ -64,6 +66,7 @@ impl Depth {
         self.ready_bytes += other.ready_bytes;
         self.unacked += other.unacked;
         self.unacked_bytes += other.unacked_bytes;
+        self.parked += other.parked;
         self.total += other.total;
         self.total_bytes += other.total_bytes;
         self.consumers += other.consumers;

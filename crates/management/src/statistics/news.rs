@@ -61,6 +61,9 @@ pub(crate) struct Levels {
     pub(crate) dead_letters: u64,
     #[serde(rename = "l", default)]
     pub(crate) dead_letter_bytes: u64,
+    /// Those of them that have nowhere to go.
+    #[serde(rename = "p", default)]
+    pub(crate) parked: u64,
     /// Messages that may not be delivered yet.
     #[serde(rename = "w", default)]
     pub(crate) delayed: u64,
@@ -99,6 +102,7 @@ impl Levels {
             consumed,
             held: self.ready + self.unacked + self.delayed,
             discarded: Discarded { rejected, expired, maxlen, delivery_limit, purged, duplicate, offline },
+            parked: self.parked,
         })
     }
 
@@ -136,6 +140,7 @@ impl From<&QueueStats> for Levels {
             enqueued: stats.enqueued,
             dead_letters: stats.dead_letters.waiting,
             dead_letter_bytes: stats.dead_letters.waiting_bytes,
+            parked: stats.dead_letters.parked,
             delayed: stats.delayed,
             delayed_bytes: stats.delayed_bytes,
             memory: 0,
@@ -163,6 +168,15 @@ mod tests {
     use broker_core::statistics::Count;
 
     use super::*;
+
+    #[test]
+    fn parked_messages_are_among_the_messages_and_the_discarded_ones() {
+        let dead_letters = queue::DeadLetterStats { waiting: 3, parked: 2, ..Default::default() };
+        let levels =
+            Levels::from(&QueueStats { enqueued: 4, ready: 1, given_up: 3, dead_letters, ..Default::default() });
+        let fates = levels.fates().unwrap();
+        assert_eq!((levels.messages().total(), fates.held, fates.discarded.delivery_limit, fates.parked), (4, 1, 3, 2));
+    }
 
     #[test]
     fn the_fates_add_up_to_what_was_published() {

@@ -144,6 +144,16 @@ async fn invalid_orders_change_nothing() {
 }
 
 #[tokio::test]
+async fn nothing_moves_to_a_queue_in_which_it_would_expire_at_once() {
+    let site = Site::start().await;
+    declare(&site.server, "brief", json!({"x-message-ttl": 0})).await;
+    site.publish("dead", "m", json!({})).await;
+    let report = site.ok(&route("move"), json!({"to": "brief"})).await;
+    assert!(report["stopped"].as_str().unwrap().contains("its message TTL is 0"), "{report}");
+    assert_eq!(site.payloads("dead").await, ["m"]);
+}
+
+#[tokio::test]
 async fn dead_letters_return_to_the_origins_that_can_take_them() {
     let site = Site::start().await;
     site.declare_origin("once", json!({"x-message-deduplication": true, "x-cache-size": 9})).await;
@@ -331,4 +341,55 @@ async fn a_condition_that_a_route_would_ignore_is_refused() {
     }
     assert_eq!(site.payloads("dead").await, ["kept"]);
     site.ok(&format!("{queue}?if-empty=false&_=1"), json!({"vhost": "/", "name": "dead", "mode": "delete"})).await;
+}
+
+#[tokio::test]
+async fn parked_messages_are_found_returned_moved_and_deleted() {
+    let site = Site::start().await;
+    declare(&site.server, "q", json!({"x-dead-letter-exchange": "missing"})).await;
+    for n in 0..3 {
+        site.publish("q", &n.to_string(), json!({"n": n})).await;
+    }
+    take(&site.server, "q", 3, "reject_requeue_false").await;
+    site.publish("q", "ready", json!({})).await;
+    let path = "/api/quorate/queues/%2F/q/messages";
+    let search = async || site.ok(&format!("GET {path}/search?parked=true"), Value::Null).await["messages"].clone();
+    let mut found = search().await;
+    for _ in 0..1000 {
+        if found.as_array().unwrap().len() < 3 {
+            found = search().await;
+        }
+    }
+    assert_eq!(found[2]["parked"], json!({"reason": "rejected", "cause": "unroutable"}));
+    assert_eq!((&found[0]["origin"], &found[0]["origin_unverified"]), (&json!("q"), &Value::Null));
+
+    let change =
+        async |action: &str, order: Value| site.ok(&format!("POST {path}/{action}"), order).await["done"].clone();
+    assert_eq!(change("return", json!({"id": found[1]["id"]})).await, 1);
+    assert_eq!(change("move", json!({"parked": true, "selector": "n = 2", "to": "dead"})).await, 1);
+    assert_eq!(change("delete", json!({"parked": true})).await, 1);
+    assert_eq!(site.payloads("q").await, ["ready", "1"]);
+    assert_eq!(site.payloads("dead").await, ["2"]);
+}
+
+#[tokio::test]
+async fn the_messages_that_an_exchange_holds_are_found_moved_and_deleted() {
+    let site = Site::start().await;
+    let exchange = json!({"type": "x-delayed-message", "arguments": {"x-delayed-type": "fanout"}});
+    site.ok("PUT /api/exchanges/%2F/later", exchange).await;
+    site.ok("POST /api/bindings/%2F/e/later/q/dead", json!({})).await;
+    for n in 0..3 {
+        let mut body = message("k", &n.to_string());
+        body["properties"]["headers"] = json!({"n": n, "x-delay": 60_000});
+        site.ok("POST /api/exchanges/%2F/later/publish", body).await;
+    }
+    let path = "/api/quorate/exchanges/%2F/later/messages";
+    let found = site.ok(&format!("GET {path}/search"), Value::Null).await;
+    assert!(found["messages"][2]["delayed_until"].is_u64(), "{found}");
+    assert_eq!(site.ok(&format!("POST {path}/move"), json!({"selector": "n = 1", "to": "dead"})).await["done"], 1);
+    assert_eq!(site.ok(&format!("POST {path}/delete"), json!({"selector": "TRUE"})).await["done"], 2);
+    assert_eq!(site.payloads("dead").await, ["1"]);
+    let (status, _) =
+        call(&site.server, "GET /api/quorate/exchanges/%2F/amq.direct/messages/search", &Value::Null).await;
+    assert_eq!(status, 400);
 }

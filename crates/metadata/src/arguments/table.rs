@@ -70,8 +70,8 @@ pub(super) const CHECKED: [(QueueArgument, Check); 20] = [
     (
         QueueArgument {
             name: "x-dead-letter-strategy",
-            value: "`at-most-once` (default) drops dead letters that are unroutable or rejected. \
-                    `at-least-once` retries them, unless overflow is `drop-head`",
+            value: "`at-most-once` drops dead letters that are unroutable or rejected, and `at-least-once` retries \
+                    them. Default: they are [parked](#parked-messages)",
             with_policy: "the argument wins",
         },
         |value, _| word(value, &["at-most-once", "at-least-once"], "invalid_dlx_strategy"),
@@ -152,7 +152,7 @@ pub(super) const CHECKED: [(QueueArgument, Check); 20] = [
     (
         QueueArgument {
             name: "x-delivery-limit",
-            value: "failed deliveries before a message is dead-lettered or dropped; `-1` is unlimited. \
+            value: "failed deliveries before a message is dead-lettered, parked or dropped; `-1` is unlimited. \
                     Default: 20 for `quorum`",
             with_policy: "the smaller limit wins",
         },

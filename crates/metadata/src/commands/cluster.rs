@@ -24,6 +24,7 @@ pub(crate) fn apply(
         }
         ClusterCommand::UseFeatureLevel { level } => {
             let change = machine.use_level(Level::new(level)).map_err(Refusal::Cluster)?;
+            machine.add_holding_queues();
             events.extend((change == Change::Updated).then_some(Event::ClusterChanged));
             return Ok(Reply::Done(change));
         }

@@ -26,6 +26,7 @@ pub(crate) fn apply(machine: &mut Machine, c: &DeclareExchange, events: &mut Vec
     if let Some(queue) = history {
         machine.insert_history(queue);
     }
+    machine.add_holding_queue(&c.vhost, &c.name, c.history.filter(|group| group.local_node().is_none()));
     Ok(Reply::Done(Change::Created))
 }
 

@@ -3,7 +3,7 @@
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{
-    DeadLetterFallback, DeadLetterStrategy, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, QueueSettings,
+    DeadLetterStrategy, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, QueueSettings,
     sources::{Names, Rule, Sources, Winner},
 };
 use crate::{
@@ -44,7 +44,8 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
     };
     let overflow = overflow(&sources, queue.declared_type);
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
-    let strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
+    let asked_strategy = sources.text(DEAD_LETTER_STRATEGY, Winner::Argument).map(|text| &text[..]);
+    let has_exchange = dead_letter_exchange.is_some();
     // MQTT resends in the first order, and QoS 2 takes a message that is overtaken for one that has left the queue.
     // Each lost connection counts as a failed delivery.
     let is_session = subscriptions::is_session(queue.name.as_bytes()) && !queue.is_stream();
@@ -67,14 +68,16 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         max_length: limit(MAX_LENGTH, subscriptions::SESSION_MESSAGES_MAX),
         max_length_bytes: limit(MAX_LENGTH_BYTES, subscriptions::SESSION_BYTES_MAX),
         overflow,
-        dead_letter_routing_key: name(&sources, DEAD_LETTER_ROUTING_KEY).filter(|_| dead_letter_exchange.is_some()),
+        dead_letter_routing_key: name(&sources, DEAD_LETTER_ROUTING_KEY).filter(|_| has_exchange),
         dead_letter_exchange,
-        dead_letter_strategy: strategy.unwrap_or(DeadLetterStrategy::AtMostOnce),
-        dead_letter_fallback: strategy.err(),
+        dead_letter_strategy: strategy(asked_strategy, overflow, has_exchange),
+        lacks_dead_letter_exchange: asked_strategy == Some(b"at-least-once") && !has_exchange,
         max_priority,
         is_priority_by_policy: max_priority.is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
         delivery_limit: delivery_limit(&ordering, queue.declared_type),
+        is_default_delivery_limit: queue.declared_type == QueueType::Quorum
+            && ordering.number(DELIVERY_LIMIT, delivery_limit_of_two).is_none(),
         delayed_retry: delayed_retry(&ordering),
         deduplication: super::deduplication::of(&sources),
         groups: super::groups::of(&ordering),
@@ -121,21 +124,13 @@ fn overflow(sources: &Sources<'_>, declared_type: QueueType) -> Overflow {
     }
 }
 
-/// Returns the requested strategy, or the reason why the queue cannot have it.
-fn strategy(
-    sources: &Sources<'_>,
-    overflow: Overflow,
-    has_exchange: bool,
-) -> Result<DeadLetterStrategy, DeadLetterFallback> {
-    let asked = sources.text(DEAD_LETTER_STRATEGY, Winner::Argument).is_some_and(|text| &text[..] == b"at-least-once");
-    if !asked {
-        Ok(DeadLetterStrategy::AtMostOnce)
-    } else if !has_exchange {
-        Err(DeadLetterFallback::NoExchange)
-    } else if overflow == Overflow::DropHead {
-        Err(DeadLetterFallback::DropHead)
-    } else {
-        Ok(DeadLetterStrategy::AtLeastOnce)
+/// Returns the strategy in force. Letters that wait at-least-once count against the length, which only a queue that rejects
+/// new messages can keep to.
+fn strategy(asked: Option<&[u8]>, overflow: Overflow, has_exchange: bool) -> DeadLetterStrategy {
+    match asked {
+        Some(b"at-most-once") => DeadLetterStrategy::AtMostOnce,
+        Some(b"at-least-once") if has_exchange && overflow != Overflow::DropHead => DeadLetterStrategy::AtLeastOnce,
+        Some(_) | None => DeadLetterStrategy::Park,
     }
 }
 

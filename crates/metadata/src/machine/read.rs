@@ -130,7 +130,8 @@ impl Machine {
 
     /// Returns the queue in which an `x-recent-history` exchange keeps its last messages.
     pub fn history(&self, vhost: &[u8], exchange: &[u8]) -> Option<&Queue> {
-        self.queue_by_id(self.exchange(vhost, exchange)?.history?)
+        let exchange = self.exchange(vhost, exchange).filter(|it| it.kind == crate::ExchangeKind::RecentHistory)?;
+        self.queue_by_id(exchange.history?)
     }
 
     /// Returns the queues of a vhost, by name.

@@ -1,8 +1,8 @@
 //! What is in force for a queue: arguments, policy and operator policy, merged key by key.
 
 use metadata::{
-    Command, DeadLetterFallback, DeadLetterStrategy, DeclareQueue, DelayedRetry, DelayedRetryKind, LeaderLocator,
-    Overflow, PutPolicy, QueueSettings, QueueType, SetQueueType,
+    Command, DeadLetterStrategy, DeclareQueue, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, PutPolicy,
+    QueueSettings, QueueType, SetQueueType,
 };
 use types::FieldValue;
 
@@ -81,8 +81,9 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         overflow: Overflow::DropHead,
         dead_letter_exchange: None,
         dead_letter_routing_key: None,
-        dead_letter_strategy: DeadLetterStrategy::AtMostOnce,
-        dead_letter_fallback: None,
+        dead_letter_strategy: DeadLetterStrategy::Park,
+        lacks_dead_letter_exchange: false,
+        is_default_delivery_limit: false,
         max_priority: None,
         is_priority_by_policy: false,
         is_rabbitmq_classic: false,
@@ -102,7 +103,10 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         operator_policy: None,
     };
     assert_eq!(plain, expected);
-    assert_eq!(Given::default().quorum(), QueueSettings { delivery_limit: Some(20), ..expected });
+    assert_eq!(
+        Given::default().quorum(),
+        QueueSettings { delivery_limit: Some(20), is_default_delivery_limit: true, ..expected }
+    );
 }
 
 #[test]
@@ -170,15 +174,27 @@ fn dead_letters_go_where_the_argument_says_or_else_the_policy() {
 fn at_least_once_needs_an_exchange_and_a_queue_that_can_say_no() {
     let strategy = ("x-dead-letter-strategy", text("at-least-once"));
     let (exchange, reject) = (("x-dead-letter-exchange", text("x")), ("x-overflow", text("reject-publish")));
-    for (fields, expected, fallback) in [
-        (vec![strategy.clone(), exchange.clone(), reject.clone()], DeadLetterStrategy::AtLeastOnce, None),
-        (vec![strategy.clone(), exchange.clone()], DeadLetterStrategy::AtMostOnce, Some(DeadLetterFallback::DropHead)),
-        (vec![strategy, reject.clone()], DeadLetterStrategy::AtMostOnce, Some(DeadLetterFallback::NoExchange)),
-        (vec![exchange, reject], DeadLetterStrategy::AtMostOnce, None),
+    let dropping = ("x-dead-letter-strategy", text("at-most-once"));
+    for (fields, expected, lacks_exchange) in [
+        (vec![strategy.clone(), exchange.clone(), reject.clone()], DeadLetterStrategy::AtLeastOnce, false),
+        (vec![strategy.clone(), exchange.clone()], DeadLetterStrategy::Park, false),
+        (vec![strategy, reject.clone()], DeadLetterStrategy::Park, true),
+        (vec![exchange.clone(), reject], DeadLetterStrategy::Park, false),
+        (vec![exchange, dropping], DeadLetterStrategy::AtMostOnce, false),
     ] {
         let settings = arguments(&fields).settings();
-        assert_eq!((settings.dead_letter_strategy, settings.dead_letter_fallback), (expected, fallback), "{fields:?}");
+        let found = (settings.dead_letter_strategy, settings.lacks_dead_letter_exchange);
+        assert_eq!(found, (expected, lacks_exchange), "{fields:?}");
     }
+}
+
+#[test]
+fn a_delivery_limit_is_the_default_unless_somebody_has_set_it() {
+    let quorum = ("x-queue-type", text("quorum"));
+    let limit = ("x-delivery-limit", FieldValue::I32(20));
+    let found = [vec![quorum.clone()], vec![quorum, limit], vec![]].map(|fields| arguments(&fields).settings());
+    let found = found.map(|settings| (settings.delivery_limit, settings.is_default_delivery_limit));
+    assert_eq!(found, [(Some(20), true), (Some(20), false), (None, false)]);
 }
 
 #[test]

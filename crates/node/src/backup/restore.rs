@@ -13,7 +13,7 @@ use replication::restore::{self, Contents, Totals};
 use storage::{LogStore, RocksStore, damage};
 
 use super::{
-    promotion,
+    promotion, replicas,
     source::{self, Keys},
 };
 use crate::{certificates::Certificates, config::Config, data_dir, keys::Flags, server};
@@ -29,6 +29,9 @@ pub(crate) struct Restore {
     /// cluster does not exist yet
     #[arg(long, value_name = "NAME")]
     only_on: Option<String>,
+    /// Let clients in before another node has a copy, although the settings name other nodes
+    #[arg(long)]
+    serve_alone: bool,
     #[command(flatten)]
     keys: Keys,
     #[command(flatten, next_help_heading = "Settings of the node, as for `quorate server`")]
@@ -71,6 +74,7 @@ impl Restore {
         let links = links::store::stop_all(&mut contents.metadata);
         management::forget_follower(&mut contents.metadata);
         promotion::record(&mut contents.metadata, round.as_ref());
+        let awaits_replicas = replicas::record(&mut contents.metadata, config, self.serve_alone);
         data_dir::act_as_owner(dir)?;
         let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));
         let folder = folder.with_context(|| format!("cannot create the data directory {}", dir.display()))?;
@@ -94,6 +98,9 @@ impl Restore {
             dir.display(),
             config.node.name
         );
+        if awaits_replicas {
+            println!("Clients are let in when a second node has copied the data.");
+        }
         Ok(())
     }
 }
@@ -120,7 +127,7 @@ fn build(
     options.memory_bytes = server::store_memory_bytes(config);
     options.keys = config.seal_keys()?;
     let store = RocksStore::open(path, options).with_context(|| format!("cannot create {}", path.display()))?;
-    store.raise_format(contents.metadata.data_format())?;
+    store.raise_format(contents.metadata.data_format().at_least(capabilities::Capability::PartialRestore.format()))?;
     let store: Arc<dyn LogStore> = store;
     Ok(restore::into_store(contents, cluster, &store)?)
 }

@@ -23,6 +23,7 @@ pub(super) fn config_to_wire(config: &QueueConfig) -> wire::QueueConfig {
         None => DeadLetter::Off,
         Some(DeadLetterStrategy::AtMostOnce) => DeadLetter::AtMostOnce,
         Some(DeadLetterStrategy::AtLeastOnce) => DeadLetter::AtLeastOnce,
+        Some(DeadLetterStrategy::Park) => DeadLetter::Park,
     };
     let offline = match config.offline {
         Offline::Keep => WireOffline::Keep,
@@ -49,6 +50,7 @@ pub(super) fn config_to_wire(config: &QueueConfig) -> wire::QueueConfig {
         is_paused: config.is_paused,
         is_quorum: config.is_quorum,
         delivery_limit: config.delivery_limit,
+        parks_at_limit: config.parks_at_limit,
         retry: retry.into(),
         grouping: config.grouping.as_deref().map(|&Grouping { ref key, is_ordered, is_fair }| WireGrouping {
             key: key.bytes(),
@@ -76,6 +78,7 @@ pub(super) fn config_from_wire(config: wire::QueueConfig) -> Result<QueueConfig,
         DeadLetter::Off => None,
         DeadLetter::AtMostOnce => Some(DeadLetterStrategy::AtMostOnce),
         DeadLetter::AtLeastOnce => Some(DeadLetterStrategy::AtLeastOnce),
+        DeadLetter::Park => Some(DeadLetterStrategy::Park),
     };
     let kind = match Retry::try_from(config.retry).map_err(unknown)? {
         Retry::None => None,
@@ -104,6 +107,7 @@ pub(super) fn config_from_wire(config: wire::QueueConfig) -> Result<QueueConfig,
         is_paused: config.is_paused,
         is_quorum: config.is_quorum,
         delivery_limit: config.delivery_limit,
+        parks_at_limit: config.parks_at_limit,
         delayed_retry: kind.map(|kind| DelayedRetry { kind, min_ms: config.retry_min_ms, max_ms: config.retry_max_ms }),
         deduplication: config
             .deduplication

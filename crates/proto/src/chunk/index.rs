@@ -1,6 +1,6 @@
 //! Encodes and decodes selectors, labels and places.
 
-use queue::{Command, Label, LabelRound, Labels, Place, Scan, Selector};
+use queue::{Command, Label, LabelRound, Labels, ParkedPlace, Place, Scan, Selector};
 use types::{MessageRef, QueueId, Timestamp};
 
 use super::{attach_from_wire, wire};
@@ -10,6 +10,7 @@ pub fn place_to_wire(place: Place) -> Vec<u64> {
     match place {
         Place::Ready(position) => vec![position],
         Place::Delayed { due, nth, record } => vec![due.0, nth, record.index, record.slot.into()],
+        Place::Parked(place) => place.to_numbers().to_vec(),
     }
 }
 
@@ -17,6 +18,7 @@ pub fn place_to_wire(place: Place) -> Vec<u64> {
 pub fn place_from_wire(numbers: &[u64]) -> Option<Place> {
     match *numbers {
         [position] => Some(Place::Ready(position)),
+        [key, end, why] => ParkedPlace::from_numbers([key, end, why]).map(Place::Parked),
         [due, nth, index, slot] => {
             Some(Place::Delayed { due: Timestamp(due), nth, record: MessageRef { index, slot: slot.try_into().ok()? } })
         }

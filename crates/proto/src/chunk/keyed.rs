@@ -63,6 +63,7 @@ pub(super) fn to_wire(queue: QueueId, number: u32, command: &KeyedCommand) -> Ke
         KeyedCommand::Disconnect { id, discards } => {
             W::Disconnect(w::Disconnect { id: id.bytes(), discards: *discards })
         }
+        KeyedCommand::Keep { id } => W::Keep(id.bytes()),
     };
     Keyed { queue: queue.0, number, command: Some(command) }
 }
@@ -123,6 +124,7 @@ pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Comma
         }
         W::List(w::List { from, part, limit }) => KeyedCommand::List { from: short(from)?, part: short(part)?, limit },
         W::Disconnect(w::Disconnect { id, discards }) => KeyedCommand::Disconnect { id: short(id)?, discards },
+        W::Keep(id) => KeyedCommand::Keep { id: short(id)? },
     };
     Some(Command::Keyed { queue: QueueId(queue), number, command: Box::new(command) })
 }

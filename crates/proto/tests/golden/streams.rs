@@ -99,7 +99,11 @@ fn chunk_of_format_3() -> Chunk {
     };
     let far = Key::Hash(NameHash::of_entry(stream, EntryKind::Offset, &name("far")));
     let commands = [
-        stream::Command::Create { stream: QueueId(9), retention: Retention { age_ms: Some(9), ..retention } },
+        stream::Command::Create {
+            stream: QueueId(9),
+            first_offset: 0,
+            retention: Retention { age_ms: Some(9), ..retention },
+        },
         stream::Command::Configure { stream, retention },
         append(0, &[4, 4, 4], &[7, 8, 8]),
         append(3, &[1, 2], &[9, u64::MAX]),

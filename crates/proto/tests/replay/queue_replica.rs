@@ -75,9 +75,17 @@ fields! {
     Delivered: message, size, redelivered, delivery_count, is_interrupted;
     Cancelled: consumer, queue, reason;
     DeadLetters: queue, messages, in_flight;
-    DeadLetter: number, message, reason, died_at, delivery_count;
     QueueEnded: queue, reason;
     Retention: age_ms, bytes, segment_bytes;
+}
+
+impl Put for DeadLetter {
+    fn put(&self, to: &mut Vec<u8>) {
+        put!(to; self.number, self.message, self.reason, self.died_at, self.delivery_count);
+        if let Some(cause) = self.parked {
+            put!(to; cause.number());
+        }
+    }
 }
 
 impl Put for StreamPart {
@@ -177,6 +185,7 @@ impl Put for Place {
         match self {
             Place::Ready(position) => put!(to; 0, position),
             Place::Delayed { due, nth, record } => put!(to; 1, due, nth, record),
+            Place::Parked(place) => put!(to; 2, place.to_numbers().to_vec()),
         }
     }
 }

@@ -82,6 +82,10 @@ fn apply_to(
             state.disconnect(id, *discards, work);
             Reply::Done
         }
+        KeyedCommand::Keep { id } => {
+            state.keyed.as_mut()?.clients.keep(id, work.now);
+            Reply::Done
+        }
     })
 }
 

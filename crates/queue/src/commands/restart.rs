@@ -39,7 +39,7 @@ pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome)
     for Producer { node, boot } in machine.producers() {
         machine.producers.fence(node, boot);
     }
-    let first = first_of(restart.generation);
+    let first = first_of_generation(restart.generation);
     for id in &restart.queues {
         if let Some(queue) = machine.queues.get_mut(id).map(Arc::make_mut) {
             queue.next_position = queue.next_position.max(first);
@@ -56,11 +56,14 @@ pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome)
 /// Lets all streams continue at the first offset of a generation.
 pub(crate) fn skip_offsets(machine: &mut Machine, generation: u64, out: &mut Outcome) {
     for id in Vec::from_iter(machine.queues().filter(|id| !machine.queues.contains_key(id))) {
-        machine.with_streams(&Scope::default(), out, |streams, cx| streams.skip_to(id, first_of(generation), cx));
+        machine.with_streams(&Scope::default(), out, |streams, cx| {
+            streams.skip_to(id, first_of_generation(generation), cx)
+        });
     }
 }
 
-fn first_of(generation: u64) -> u64 {
+/// Returns the first number that a queue or stream gives out in a generation of its cluster.
+pub fn first_of_generation(generation: u64) -> u64 {
     generation.min(GENERATION_MAX) * stream::GENERATION_SIZE
 }
 

@@ -207,6 +207,15 @@ impl Clients {
         self.change(owner, |client| client.presence = Presence::Away { since: since(client) });
     }
 
+    /// Lifts the expiry of a session that is offline.
+    pub(crate) fn keep(&mut self, id: &ShortStr, now: Timestamp) {
+        if self.get(id).is_some_and(|client| client.is_offline() && !client.has_expired(now))
+            && let Some(client) = self.remove(id.as_bytes())
+        {
+            self.insert(id.compact(), ClientState { expiry_ms: u64::MAX, ..client });
+        }
+    }
+
     /// Sets and removes notes of an owner. Returns false, and changes nothing, if there may be no room for them.
     pub(crate) fn note(&mut self, owner: ConsumerKey, notes: &[(ShortStr, Bytes)]) -> bool {
         let added: usize = notes.iter().map(|(name, value)| note_weight(name, value)).sum();

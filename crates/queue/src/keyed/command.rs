@@ -61,6 +61,12 @@ pub enum KeyedCommand {
         /// Set to end its session too.
         discards: bool,
     },
+    /// Lets the session of a client id last for ever, if it has no connection and has not expired. From data format 6 on.
+    /// Reply: `Done`.
+    Keep {
+        /// The client id.
+        id: ShortStr,
+    },
 }
 
 /// See [`KeyedCommand::Claim`].

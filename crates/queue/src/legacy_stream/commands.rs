@@ -11,7 +11,7 @@ use crate::{Command, DeadLetterSource, Enqueue, Machine, Outcome, Reply, command
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out: &mut Outcome) -> Option<Reply> {
     match command {
         Command::CreateQueue { queue, config } => {
-            let create = stream::Command::Create { stream: *queue, retention: config.retention()? };
+            let create = stream::Command::Create { stream: *queue, first_offset: 0, retention: config.retention()? };
             Some(streams::apply(machine, scope, &create, out))
         }
         Command::ConfigureQueue { queue, config } if machine.is_stream(*queue) => {

@@ -27,14 +27,14 @@ impl Machine {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
                 out.cancelled.extend(state.notice_for(*queue, consumer));
             }
+            state.reissue_letters(*queue, self.format, &mut out.dead_letters);
         }
-        out.dead_letters.extend(self.letters_in_flight());
         out.unlabelled.extend(self.queues.iter().filter(|(_, state)| state.needs_labels()).map(|(id, _)| *id));
     }
 
     /// Returns the dead letters that were sent to the leader's node and are not answered, by queue.
     pub fn letters_in_flight(&self) -> impl Iterator<Item = crate::DeadLetters> + '_ {
-        self.queues.iter().filter_map(|(queue, state)| state.letters.as_ref()?.told(*queue, &state.config))
+        self.queues.iter().filter_map(|(queue, state)| state.letters_in_flight(*queue, self.format))
     }
 
     /// Adds to `out` the deliveries of [`Machine::reissue`] for the sessions of one node.

@@ -136,7 +136,7 @@ impl Machine {
         self.parts.extend(parts);
         self.moves.tables.insert(id, Arc::new(Tables { sources, receipts }));
         if let Some(queue) = queues.remove(&id) {
-            out.dead_letters.extend(queue.letters.as_ref().and_then(|letters| letters.told(id, &queue.config)));
+            queue.reissue_letters(id, self.format, &mut out.dead_letters);
             out.unlabelled.extend(queue.needs_labels().then_some(id));
             self.restore_queue(id, Arc::unwrap_or_clone(queue));
         }

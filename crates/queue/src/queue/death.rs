@@ -1,9 +1,12 @@
 //! How messages die before a consumer has settled them, and what becomes of their dead letters.
 
-use types::SeqRange;
+use capabilities::{Capability, DataFormat};
+use types::{QueueId, SeqRange};
 
 use super::{Queue, Work};
-use crate::{DeathReason, QueueConfig, frozen::Budget, lanes::Portion, letters::Letters};
+use crate::{
+    DeadLetterStrategy, DeadLetters, DeathReason, QueueConfig, frozen::Budget, lanes::Portion, letters::Letters,
+};
 
 /// Makes dead letters of messages that have left the queue, or releases them if the queue has no dead letter exchange.
 pub(super) fn bury(
@@ -61,6 +64,27 @@ impl Queue {
         if let Some(letters) = &mut self.letters {
             let due = letters.retry(ranges, work.now);
             self.lower_due(due);
+        }
+    }
+
+    /// Returns whether dead letters that cannot be delivered stay in the queue. Those of keyed state are wills, which do not.
+    pub(super) fn keeps_letters(&self, format: DataFormat) -> bool {
+        match self.config.dead_letter {
+            Some(strategy) => strategy != DeadLetterStrategy::AtMostOnce,
+            None => self.keyed.is_none() && format.has(Capability::Parking),
+        }
+    }
+
+    /// Returns the dead letters that were sent to the leader's node and are not answered.
+    pub(crate) fn letters_in_flight(&self, id: QueueId, format: DataFormat) -> Option<DeadLetters> {
+        self.letters.as_ref()?.told(id, self.keeps_letters(format))
+    }
+
+    /// Adds to `out` what a node that now leads the queue has to know of its dead letters.
+    pub(crate) fn reissue_letters(&self, id: QueueId, format: DataFormat, out: &mut Vec<DeadLetters>) {
+        out.extend(self.letters_in_flight(id, format));
+        if self.parked() > 0 && self.config.dead_letter.is_some() {
+            out.push(DeadLetters { queue: id, messages: Vec::new(), in_flight: None });
         }
     }
 

@@ -34,6 +34,8 @@ pub(crate) enum HeldDelay {
     Unfinished { due: Timestamp, is_new: bool },
     /// Its consumer has asked for this time.
     Retry(Timestamp),
+    /// An operator has taken it from the parked messages.
+    Parked(super::ParkedAs),
 }
 
 /// The position of a delayed message that was never ready: it will go to the tail. Its `expires_at` has its time to
@@ -88,6 +90,7 @@ impl Delayed {
     pub(super) fn places_from(&self, from: Place) -> impl Iterator<Item = (Place, Taken)> + '_ {
         let (mut last_due, mut nth) = match from {
             Place::Ready(_) => (Timestamp(0), 0),
+            Place::Parked(_) => (NEVER, 0),
             Place::Delayed { due, nth, .. } => {
                 (due, self.locate(from).map_or_else(|| nth.saturating_sub(shift_max()), |(at, _)| at))
             }

@@ -50,7 +50,7 @@ impl Queue {
         }
         let is_patient = work.format.has(Capability::PatientExpiry) && !injected_bugs::impatient_expiry();
         self.awaits_letters =
-            is_patient && (self.owes_letters(work.now) || (self.config.expires_ms.is_some() && has_prepared()));
+            is_patient && (self.owes_letters(work) || (self.config.expires_ms.is_some() && has_prepared()));
         if !self.awaits_letters {
             return self.lower_due(self.lease_end());
         }
@@ -69,17 +69,18 @@ impl Queue {
         self.used_at = self.used_at.plus_ms(taken_ms).min(now).max(self.used_at);
     }
 
-    /// Returns whether dead letters wait, or messages may be due to become some.
-    fn owes_letters(&self, now: Timestamp) -> bool {
+    /// Returns whether dead letters wait or are parked, or messages may be due to become some.
+    fn owes_letters(&self, work: &Work<'_>) -> bool {
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
-        let is_overdue = self.all_lanes().map(Lanes::next_expiry).fold(delayed, Timestamp::min) <= now;
+        let is_overdue = self.all_lanes().map(Lanes::next_expiry).fold(delayed, Timestamp::min) <= work.now;
         let (letters, _) = self.dead_waiting();
-        self.config.dead_letter.is_some() && (letters > 0 || is_overdue || self.is_catching_up())
+        let has_kept = self.parked() > 0 || (letters > 0 && self.keeps_letters(work.format));
+        has_kept || (self.config.dead_letter.is_some() && (letters > 0 || is_overdue || self.is_catching_up()))
     }
 
     /// When something is due next in this queue.
     pub(crate) fn next_due(&self) -> Timestamp {
-        if self.behind.is_some() {
+        if self.behind.is_some() || self.has_too_many_parked() {
             return Timestamp(0);
         }
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());

@@ -3,12 +3,14 @@
 use types::{MessageRef, SessionId, Timestamp};
 
 use super::{HeldDelay, Queue, Work};
-use crate::{PEEKED_MAX, Peeked, Reply, held::Taken, lanes::Lanes};
+use crate::{
+    DeathReason, PEEKED_MAX, ParkCause, Peeked, Reply, held::Taken, lanes::Lanes, letters::ParkedLetter, number,
+};
 
 /// The size of the bodies at which a page ends. Unit: bytes.
 const PAGE_BYTES: u64 = 1024 * 1024;
 
-/// The place of a waiting message. Ready messages come before delayed ones.
+/// The place of a waiting message. Ready messages come first, then delayed ones, then parked ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// The position of a ready message. Zero is the start of the queue.
@@ -22,10 +24,42 @@ pub enum Place {
         /// Its record.
         record: MessageRef,
     },
+    /// A parked message.
+    Parked(ParkedPlace),
+}
+
+/// The place of a parked message, and why it is there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ParkedPlace {
+    /// Its number among the parked messages.
+    pub key: u64,
+    /// Messages from this key on were parked after the listing had reached the parked ones, and are left out. Zero before that.
+    pub end: u64,
+    /// Why it died.
+    pub reason: DeathReason,
+    /// Why it was not forwarded.
+    pub cause: ParkCause,
+}
+
+impl ParkedPlace {
+    /// The place before all parked messages.
+    pub const FIRST: Self = ParkedPlace { key: 0, end: 0, reason: DeathReason::Rejected, cause: ParkCause::NoExchange };
+
+    /// Returns the numbers that stand for the place.
+    pub fn to_numbers(self) -> [u64; 3] {
+        let reason = number::count(crate::letters::reason_index(self.reason));
+        [self.key, self.end, reason * 10 + u64::from(self.cause.number())]
+    }
+
+    /// Undoes [`ParkedPlace::to_numbers`].
+    pub fn from_numbers([key, end, why]: [u64; 3]) -> Option<Self> {
+        let reason = *DeathReason::ALL.get(usize::try_from(why / 10).ok()?)?;
+        Some(ParkedPlace { key, end, reason, cause: ParkCause::from_number(why % 10)? })
+    }
 }
 
 impl Queue {
-    /// Returns the page of ready and delayed messages that begins at a place.
+    /// Returns the page of ready, delayed and parked messages that begins at a place.
     pub(crate) fn find(&self, from: Place) -> Peeked {
         let position = if let Place::Ready(position) = from { position } else { u64::MAX };
         let ready =
@@ -33,16 +67,30 @@ impl Queue {
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.places_from(from));
         let mut page = Peeked { is_half_done: self.is_catching_up(), ..Peeked::default() };
         let mut bytes = 0;
-        for (place, message) in ready.chain(delayed) {
+        let queued = ready.chain(delayed).map(|(place, message)| (place, message.message(), message.size));
+        for (place, record, size) in queued.chain(self.parked_from(from)) {
             if page.messages.len() == PEEKED_MAX || bytes >= PAGE_BYTES {
                 page.next_place = Some(place);
                 break;
             }
-            bytes += u64::from(message.size);
-            page.messages.push(message.message());
+            bytes += u64::from(size);
+            page.messages.push(record);
             page.places.push(place);
         }
         page
+    }
+
+    /// Returns the places, records and sizes of the parked messages from a place on.
+    fn parked_from(&self, from: Place) -> impl Iterator<Item = (Place, MessageRef, u32)> + '_ {
+        let from = if let Place::Parked(from) = from { from } else { ParkedPlace::FIRST };
+        self.letters.iter().flat_map(move |letters| {
+            let end = if from.end == 0 { letters.next_number } else { from.end };
+            let listed = letters.parked.iter_from(from.key).take_while(move |parked| parked.key < end);
+            listed.map(move |ParkedLetter { key, letter, cause }| {
+                let place = Place::Parked(ParkedPlace { key, end, reason: letter.reason, cause });
+                (place, MessageRef { index: letter.index, slot: letter.slot }, letter.size)
+            })
+        })
     }
 
     /// Gives a message to a session's `basic.get`, whatever the queue's order, groups and consumers.
@@ -51,6 +99,7 @@ impl Queue {
             Place::Ready(position) if !self.lanes.split_backlog_at(position) => return Reply::Unfinished,
             Place::Ready(position) => self.take_ready(position),
             Place::Delayed { due, .. } => self.take_delayed(place, due, work),
+            Place::Parked(ParkedPlace { key, .. }) => self.take_parked(key, work),
         };
         taken.map_or(Reply::Empty, |message| Reply::Got(self.hand_to_getter(session, message, false, work)))
     }

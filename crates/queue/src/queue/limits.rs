@@ -36,7 +36,11 @@ impl Queue {
 
     /// Drops the oldest messages, of the lowest priority first, as long as the queue is longer than it may be.
     pub(crate) fn drop_overflow(&mut self, work: &mut Work<'_>) {
-        if !self.drops_head() || !self.is_over() {
+        if !self.drops_head() {
+            return;
+        }
+        self.bound_parked(work);
+        if !self.is_over() {
             return;
         }
         self.serve(work);

@@ -101,6 +101,8 @@ impl Queue {
         } else if verdict == Verdict::Discard || is_dead_letter {
             self.counters.discarded += 1;
             bury(&mut self.letters, &self.config, &Portion::One(message), DeathReason::Rejected, work);
+        } else if let Some(HeldDelay::Parked(parked)) = delay {
+            self.park_again(message, parked);
         } else if let Some(HeldDelay::Unfinished { due, is_new }) = delay {
             self.counters.returned += 1;
             self.lower_due(due);
@@ -137,7 +139,11 @@ impl Queue {
             self.delayed.get_or_insert_default().park(NEVER, message, false);
         } else if failed && is_over_limit && !work.is_node_loss {
             self.counters.given_up += 1;
-            bury(&mut self.letters, &self.config, &Portion::One(&message), DeathReason::DeliveryLimit, work);
+            if self.config.parks_at_limit && self.config.dead_letter.is_none() {
+                self.park_at_limit(&message, work);
+            } else {
+                bury(&mut self.letters, &self.config, &Portion::One(&message), DeathReason::DeliveryLimit, work);
+            }
         } else if message.expires_at <= work.now {
             self.counters.expired += 1;
             bury(&mut self.letters, &self.config, &Portion::One(&message), DeathReason::Expired, work);

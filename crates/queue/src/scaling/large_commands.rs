@@ -104,7 +104,7 @@ fn the_messages_of_a_departed_consumer_return_in_steps_and_in_order() {
     group.attach(1, |_| prefetch(u32::MAX));
     assert_eq!(group.stats().unacked, LONG);
     group.run(1, Command::CloseSession);
-    assert_eq!((group.stats().returned, group.stats().ready, group.stats().unacked), (0, LONG, 0));
+    assert_eq!((group.stats().returned, group.stats().ready, group.stats().unacked), (1, LONG, 0));
     assert!(group.run(2, Command::Attach { queue: QUEUE, number: 1, options: prefetch(1) }).deliveries.is_empty());
     group.machine.check().unwrap();
     assert_eq!(finish(&mut group), 1);
@@ -346,7 +346,7 @@ fn held_messages_of_groups_return_in_steps_and_pass_to_the_next_consumer() {
     group.attach(1, |_| prefetch(u32::MAX));
     finish(&mut group);
     group.run(1, Command::CloseSession);
-    assert_eq!((group.stats().returned, group.stats().ready), (0, 20_000));
+    assert_eq!((group.stats().returned, group.stats().ready), (1, 20_000));
     group.machine.check().unwrap();
     assert!(group.run(2, Command::Attach { queue: QUEUE, number: 1, options: prefetch(1) }).deliveries.is_empty());
     assert_eq!(finish(&mut group), 1);

@@ -14,8 +14,9 @@ const FLAG_PAUSED: u64 = 64;
 /// Two flags and the bytes of the key follow last.
 const FLAG_GROUPING: u64 = 128;
 const FLAG_QUORUM: u64 = 256;
+const FLAG_PARKS_AT_LIMIT: u64 = 512;
 /// The first flag that is not in use.
-const FLAGS_END: u64 = 512;
+const FLAGS_END: u64 = 1024;
 
 /// Writes the settings as numbers.
 pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
@@ -28,6 +29,7 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         None => 0,
         Some(DeadLetterStrategy::AtMostOnce) => 1,
         Some(DeadLetterStrategy::AtLeastOnce) => 2,
+        Some(DeadLetterStrategy::Park) => 3,
     };
     let retry_kind = match config.delayed_retry.map(|retry| retry.kind) {
         None => 0,
@@ -40,6 +42,7 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         (config.auto_delete, FLAG_AUTO_DELETE),
         (config.is_paused, FLAG_PAUSED),
         (config.is_quorum, FLAG_QUORUM),
+        (config.parks_at_limit, FLAG_PARKS_AT_LIMIT),
         (config.grouping.is_some(), FLAG_GROUPING),
         (config.is_priority_by_policy, FLAG_PRIORITY_BY_POLICY),
         (config.deduplication.is_some(), FLAG_DEDUPLICATION),
@@ -87,6 +90,7 @@ pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
         0 => None,
         1 => Some(DeadLetterStrategy::AtMostOnce),
         2 => Some(DeadLetterStrategy::AtLeastOnce),
+        3 => Some(DeadLetterStrategy::Park),
         _ => return Err("an unknown dead letter strategy"),
     };
     let retry_kind = match values.value()? {
@@ -114,6 +118,7 @@ pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
         single_active_consumer: flags & FLAG_SINGLE_ACTIVE_CONSUMER != 0,
         auto_delete: flags & FLAG_AUTO_DELETE != 0,
         delivery_limit: narrow(values.option()?)?,
+        parks_at_limit: flags & FLAG_PARKS_AT_LIMIT != 0,
         delayed_retry: retry_kind.map(|kind| DelayedRetry { kind, min_ms, max_ms }),
         deduplication: if flags & FLAG_DEDUPLICATION == 0 {
             None

@@ -237,6 +237,11 @@ impl Reader {
                 TAG_LETTER => self.letter(&mut values)?,
                 TAG_RETRY => self.retry(&mut values)?,
                 TAG_WITHHELD => self.withheld_letter(&mut values)?,
+                super::TAG_PARKED_LETTER => {
+                    let index = letters::read_parked(&mut values, self.last_letters()?)?;
+                    refer(&mut self.machine, index, 1)?;
+                }
+                super::TAG_TRIES => letters::read_tries(&mut values, self.last_letters()?)?,
                 TAG_CONFIG => self.config(&mut values)?,
                 _ => return Err("an item of an unknown kind"),
             }

@@ -119,7 +119,7 @@ impl Segments<'_> {
         self.values(&message_values(&Taken { index, slot, ..*message }));
     }
 
-    fn letter(&mut self, tag: u8, first: u64, letter: &Letter) {
+    pub(super) fn letter(&mut self, tag: u8, first: u64, letter: &Letter) {
         let MessageRef { index, slot } = (self.relocate)(MessageRef { index: letter.index, slot: letter.slot }, 1);
         self.item(tag, &letters::letter_to_values(first, &Letter { index, slot, ..*letter }));
     }
@@ -224,6 +224,7 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
         for letter in &letters.withheld {
             segments.letter(TAG_WITHHELD, 0, letter);
         }
+        letters::write_parked(segments, letters);
     }
     super::keyed::write(segments, queue);
     super::deduplication::write(segments, queue);

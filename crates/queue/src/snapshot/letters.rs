@@ -2,10 +2,14 @@
 
 use types::{QueueId, Timestamp};
 
-use super::values::{COUNTER_MAX, Parsed, Values};
+use super::{
+    TAG_PARKED_LETTER, TAG_TRIES,
+    encode::Segments,
+    values::{COUNTER_MAX, Parsed, Values},
+};
 use crate::{
-    DeathReason, Mark,
-    letters::{Letter, LetterCounters, Letters, reason_index},
+    DeathReason, Mark, ParkCause,
+    letters::{Letter, LetterCounters, Letters, ParkedLetter, reason_index},
     number,
     sources::{Source, Sources},
 };
@@ -43,15 +47,49 @@ pub(super) fn letter_to_values(first: u64, letter: &Letter) -> [u64; 7] {
 pub(super) fn letter_from_values(values: &mut Values<'_>) -> Parsed<(u64, Letter)> {
     let (first, index) = (values.value()?, values.value()?);
     let (slot, size, delivery_count) = (values.small()?, values.small()?, values.small()?);
-    let reason = match values.value()? {
-        0 => DeathReason::Rejected,
-        1 => DeathReason::Expired,
-        2 => DeathReason::MaxLength,
-        3 => DeathReason::DeliveryLimit,
-        _ => return Err("an unknown reason of death"),
-    };
+    let reason = reason(values)?;
     let died_at = Timestamp(values.value()?);
     Ok((first, Letter { index, died_at, slot, size, delivery_count, reason }))
+}
+
+/// Reads why a message died.
+pub(super) fn reason(values: &mut Values<'_>) -> Parsed<DeathReason> {
+    let index = usize::try_from(values.value()?).unwrap_or(usize::MAX);
+    DeathReason::ALL.get(index).copied().ok_or("an unknown reason of death")
+}
+
+/// Reads why a message is parked.
+pub(super) fn cause(values: &mut Values<'_>) -> Parsed<ParkCause> {
+    ParkCause::from_number(values.value()?).ok_or("a message is parked for an unknown cause")
+}
+
+/// Writes the parked messages, and which of them are being tried.
+pub(super) fn write_parked(out: &mut Segments<'_>, Letters { parked, .. }: &Letters) {
+    for ParkedLetter { key, letter, cause } in parked.iter_from(0) {
+        out.letter(TAG_PARKED_LETTER, key, &letter);
+        out.values(&[cause.number().into()]);
+    }
+    if parked.count() > 0 || parked.next_try > 0 {
+        out.item(TAG_TRIES, &[parked.next_try, parked.tries_left]);
+        out.list(&parked.tried, |out, (number, (key, cause))| out.values(&[*number, *key, cause.number().into()]));
+    }
+}
+
+/// Reads a parked message, and returns the index of its log entry.
+pub(super) fn read_parked(values: &mut Values<'_>, letters: &mut Letters) -> Parsed<u64> {
+    let (key, letter) = letter_from_values(values)?;
+    if !letters.parked.restore(&ParkedLetter { key, letter, cause: cause(values)? }) {
+        return Err("parked messages are out of order");
+    }
+    Ok(letter.index)
+}
+
+/// Reads which parked messages are being tried.
+pub(super) fn read_tries(values: &mut Values<'_>, Letters { parked, .. }: &mut Letters) -> Parsed<()> {
+    (parked.next_try, parked.tries_left) = (values.counter()?, values.counter()?);
+    let tried = values.list(|values| Ok((values.counter()?, (values.counter()?, cause(values)?))))?;
+    parked.tried = tried.into_iter().collect();
+    Ok(())
 }
 
 /// Writes how far a source's dead letters were taken in.

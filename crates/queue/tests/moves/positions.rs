@@ -232,7 +232,7 @@ fn a_restart_keeps_a_frozen_queue_only_if_it_belongs_here_and_leaves_no_tombston
 fn the_last_batch_of_a_stream_is_the_one_before_the_gap() {
     let mut group = Group::new();
     let retention = Retention { age_ms: None, bytes: None, segment_bytes: 1000 };
-    group.run(Command::Stream(stream::Command::Create { stream: GONE, retention }));
+    group.run(Command::Stream(stream::Command::Create { stream: GONE, first_offset: 0, retention }));
     [3, 2].into_iter().for_each(|count| drop(group.run(publish(&[GONE], count))));
     group.run(restart(&[GONE]));
     let end = group.machine.stream_state(GONE).unwrap().next_offset;

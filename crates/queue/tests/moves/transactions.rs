@@ -114,7 +114,7 @@ fn after_an_abort_the_consumer_still_holds_its_deliveries() {
 fn a_stream_gives_offsets_at_the_commit_which_may_take_several_steps() {
     let mut group = Group::new();
     let retention = Retention { age_ms: None, bytes: None, segment_bytes: 1000 };
-    group.run(Command::Stream(stream::Command::Create { stream: GONE, retention }));
+    group.run(Command::Stream(stream::Command::Create { stream: GONE, first_offset: 0, retention }));
     let first = group.index + 1;
     prepared(&mut group, 1, changes(&[GONE], 2, 0));
     prepared(&mut group, 1, changes(&[GONE], 2, 0));

@@ -229,8 +229,11 @@ impl Model {
                 if mode(&queue.config) != mode(config) {
                     queue.forget_keys();
                 }
+                if config.dead_letter.is_some() && config.dead_letter != queue.config.dead_letter {
+                    queue.letters.try_parked();
+                }
                 queue.config = config.clone();
-                if config.dead_letter.is_none() {
+                if config.dead_letter.is_none() && !queue.moment.is_latest {
                     queue.letters.clear();
                 }
             }),
@@ -405,6 +408,16 @@ impl Model {
                 if let Some(queue) = self.at(*queue, effects) {
                     let letters = queue.letters.answered(ranges);
                     queue.letters.retries.extend(letters.into_iter().map(|letter| (due, letter)));
+                }
+                Reply::Done
+            }
+            Command::ParkDead { queue, ranges, cause } => {
+                self.done_if_there(*queue, effects, |queue| queue.letters.park(ranges, *cause));
+                Reply::Done
+            }
+            Command::TryParked { queue } => {
+                if let Some(queue) = self.at(*queue, effects).filter(|queue| queue.config.dead_letter.is_some()) {
+                    queue.letters.try_parked();
                 }
                 Reply::Done
             }

@@ -163,10 +163,22 @@ fn config(means: Means) -> BoxedStrategy<QueueConfig> {
     let deduplication = prop::option::weighted(0.8, window.prop_map(|(keys, ttl_ms)| Deduplication::new(keys, ttl_ms)));
     let offline = prop_oneof![10 => Just(Offline::Keep), 1 => Just(Offline::DropQos0), 1 => Just(Offline::DropAll)];
     let flags = (prop::bool::weighted(0.4), prop::bool::weighted(0.4), prop::bool::weighted(0.1));
-    (config_of_format_1().boxed(), deduplication, offline, flags)
-        .prop_map(move |(config, deduplication, offline, (is_quorum, is_priority_by_policy, is_paused))| {
+    (config_of_format_1().boxed(), deduplication, offline, flags, any::<(bool, bool)>())
+        .prop_map(move |(mut config, deduplication, offline, flags, (parks_letters, parks_at_limit))| {
+            let (is_quorum, is_priority_by_policy, is_paused) = flags;
+            if parks_letters && config.dead_letter.is_some() {
+                config.dead_letter = Some(DeadLetterStrategy::Park);
+            }
             let deduplication = deduplication.filter(|_| means.has_keys);
-            QueueConfig { is_quorum, is_priority_by_policy, is_paused, deduplication, offline, ..config }
+            QueueConfig {
+                is_quorum,
+                is_priority_by_policy,
+                is_paused,
+                deduplication,
+                offline,
+                parks_at_limit,
+                ..config
+            }
         })
         .boxed()
 }
@@ -234,7 +246,7 @@ fn step(means: Means) -> impl Strategy<Value = Step> {
         27 => command(means).prop_map(Step::Command),
         1 => replace,
         1 => returns(),
-        6 * u32::from(means.is_latest) => later_step(),
+        10 * u32::from(means.is_latest) => later_step(),
     ]
 }
 
@@ -260,7 +272,10 @@ fn later_step() -> impl Strategy<Value = Step> {
         3 => (queue(), number(), ranges).prop_map(|(queue, number, ranges)| Command::Withhold { queue, number, ranges }),
     ];
     let end = prop_oneof![Just(Command::CloseSession), node_down()];
+    let parked = (queue(), prop_oneof![self::ranges(), Just(vec![ALL])], prop::sample::select(&queue::ParkCause::ALL));
     prop_oneof![
+        3 => parked.prop_map(|(queue, ranges, cause)| Step::Command(Command::ParkDead { queue, ranges, cause })),
+        2 => queue().prop_map(|queue| Step::Command(Command::TryParked { queue })),
         5 => command.prop_map(Step::Command),
         1 => end.prop_map(|end| Step::Several(vec![Command::NodeLoss, end])),
         1 => (queue(), 1..3_usize).prop_map(|(queue, step)| Step::Release(queue, step)),

@@ -69,7 +69,8 @@ impl Busy {
         await_false(limit, || self.is_own() || !self.others().is_empty()).await;
     }
 
-    pub(super) fn is_own(&self) -> bool {
+    /// Returns whether this node is at work.
+    pub fn is_own(&self) -> bool {
         self.own.load(Ordering::Relaxed) > 0
     }
 }

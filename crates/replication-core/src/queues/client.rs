@@ -16,12 +16,12 @@ use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use queue::{Chunk, Command, Producer};
+use queue::{Chunk, Command, Producer, Reply};
 use tokio::sync::Notify;
 use types::{Blob, GroupId, NodeId, QueueId, SessionId};
 
 use crate::{
-    api::{ChunkReplies, Sessions},
+    api::{Answer, ChunkReplies, Sessions},
     peers::{
         MESSAGE_BYTES_MAX,
         answers::{AnswerResult, Answered},
@@ -118,6 +118,8 @@ struct Pending {
     blob: Blob,
     /// The encoding of the chunk, if it purges or deletes a replicated queue.
     destructive: Option<Encoding>,
+    /// The queues of its withdrawn commands, each with the place of that command.
+    withdrawn: Vec<(usize, QueueId)>,
 }
 
 impl Pending {
@@ -125,12 +127,23 @@ impl Pending {
     fn withdraw(&mut self) {
         let Some(encoding) = self.destructive.take() else { return };
         let mut chunk = proto::chunk::decode(self.chunk.clone()).expect("this node has encoded the chunk");
-        for command in &mut chunk.commands {
+        for (place, command) in chunk.commands.iter_mut().enumerate() {
             if let Some(queue) = destroyed_by(command) {
                 *command = Command::Inspect { queue };
+                self.withdrawn.push((place, queue));
             }
         }
         self.chunk = encoding.encode(&chunk);
+    }
+
+    /// Reports the purges that were withdrawn too late.
+    fn tell_late_purges(&self, sessions: &dyn Sessions, replies: &ChunkReplies) {
+        let ChunkReplies::Applied(answers) = replies else { return };
+        for (place, queue) in &self.withdrawn {
+            if let Some(Answer::Reply(Reply::Purged { messages })) = answers.get(*place) {
+                sessions.purged_late(*queue, *messages);
+            }
+        }
     }
 }
 
@@ -246,7 +259,8 @@ impl GroupClient {
         }
         let submission =
             Submission { chunk: chunk.clone(), blob: blob.clone(), deferrable_in, has_delays: origin.has_delays };
-        inner.in_flight.push_back(Some(Pending { origin, chunk, blob, destructive: destroys.then_some(encoding) }));
+        let destructive = destroys.then_some(encoding);
+        inner.in_flight.push_back(Some(Pending { origin, chunk, blob, destructive, withdrawn: Vec::new() }));
         Ok(submission)
     }
 
@@ -400,6 +414,7 @@ impl GroupClient {
             self.admit(&mut inner)
         };
         for (pending, replies) in done {
+            pending.tell_late_purges(&*self.sessions, &replies);
             if let Some(waiter) = pending.origin.waiter {
                 waiter.answer(&*self.sessions, replies);
             }
@@ -473,6 +488,7 @@ impl Inner {
             chunk: Bytes::new(),
             blob,
             destructive: None,
+            withdrawn: Vec::new(),
         });
         std::mem::take(&mut self.in_flight).into_iter().flatten().chain(held).collect()
     }

@@ -12,7 +12,13 @@ use types::{GroupId, QueueId, Timestamp};
 pub fn create_command(machine: &metadata::Machine, queue: QueueId) -> Command {
     match machine.queue_by_id(queue).and_then(|queue| retention(machine, queue)) {
         Some(retention) if machine.has(Capability::StreamMachine) => {
-            Command::Stream(stream::Command::Create { stream: queue, retention })
+            // A stream of this name may have been lost in a recovery or restore, and its readers remember their offsets.
+            let generation = if machine.has(Capability::OffsetFloor) { machine.cluster().generation } else { 0 };
+            Command::Stream(stream::Command::Create {
+                stream: queue,
+                first_offset: queue::first_of_generation(generation),
+                retention,
+            })
         }
         Some(_) | None => Command::CreateQueue { queue, config: queue_config(machine, queue) },
     }
@@ -77,7 +83,8 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
     }
     let settings = machine.effective_queue(queue);
     let strategy = match settings.dead_letter_strategy {
-        metadata::DeadLetterStrategy::AtMostOnce => DeadLetterStrategy::AtMostOnce,
+        metadata::DeadLetterStrategy::Park if machine.has(Capability::Parking) => DeadLetterStrategy::Park,
+        metadata::DeadLetterStrategy::Park | metadata::DeadLetterStrategy::AtMostOnce => DeadLetterStrategy::AtMostOnce,
         metadata::DeadLetterStrategy::AtLeastOnce => DeadLetterStrategy::AtLeastOnce,
     };
     let deduplication = settings.deduplication.filter(|_| machine.has(Capability::Deduplication));
@@ -114,6 +121,9 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
         single_active_consumer: settings.single_active_consumer,
         auto_delete: settings.auto_delete,
         delivery_limit: settings.delivery_limit,
+        parks_at_limit: settings.is_default_delivery_limit
+            && machine.has(Capability::Parking)
+            && !crate::injected_bugs::default_limit_drops(),
         delayed_retry: settings.delayed_retry.map(|retry| DelayedRetry {
             kind: match retry.kind {
                 metadata::DelayedRetryKind::All => RetryKind::All,

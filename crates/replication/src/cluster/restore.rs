@@ -80,9 +80,7 @@ pub fn into_store(
     let (node, now) =
         (Founding::found_alone(config, contents.manifest().shards, store)?, config.environment.clock.now());
     let mut metadata = without_members(&contents.metadata, contents.generation(), node, now)?;
-    if contents.begins_generation() {
-        metadata.apply(&Command::adopt(Capability::PartialRestore.format()), now);
-    }
+    metadata.apply(&Command::adopt(Capability::PartialRestore.format()), now);
     install(store, (GroupId::META, node), 0, proto::metadata::encode_snapshot(&metadata), Vec::new())?;
     let (mut batch, mut bytes) = (BTreeMap::<GroupId, Vec<_>>::new(), 0);
     contents.read_shards(now, &mut |group, part| {

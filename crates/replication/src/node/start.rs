@@ -154,6 +154,7 @@ impl Inner {
             disks: Arc::new(DiskService { host: Arc::clone(&host), scrubber }),
             marked_format: Mutex::default(),
             has_caught_up: false.into(),
+            metadata_lease: super::metadata_lease::MetadataLease::default(),
             identity,
             host,
         }

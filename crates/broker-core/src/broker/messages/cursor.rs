@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use queue::Place;
+use queue::{ParkedPlace, Place};
 use types::{MessageRef, QueueId, Timestamp};
 
 /// The place of a message in a search. It is valid on every node.
@@ -20,6 +20,7 @@ impl SearchCursor {
         let numbers: Vec<u64> = text.splitn(6, '-').map(|number| number.parse().ok()).collect::<Option<_>>()?;
         let place = match *numbers.get(2..)? {
             [position] => Place::Ready(position),
+            [key, end, why] => Place::Parked(ParkedPlace::from_numbers([key, end, why])?),
             [due, nth, index, slot] => {
                 let record = MessageRef { index, slot: slot.try_into().ok()? };
                 Place::Delayed { due: Timestamp(due), nth: u32::try_from(nth).ok()?.into(), record }
@@ -27,6 +28,16 @@ impl SearchCursor {
             _ => return None,
         };
         (numbers[0] == queue.0).then_some(SearchCursor { queue, end: numbers[1], place })
+    }
+
+    /// Returns the cursor from which a search finds only parked messages.
+    pub fn first_parked(queue: QueueId) -> Self {
+        SearchCursor { queue, end: 0, place: Place::Parked(ParkedPlace::FIRST) }
+    }
+
+    /// Returns why the message is parked, if it is.
+    pub fn parked(&self) -> Option<ParkedPlace> {
+        if let Place::Parked(parked) = self.place { Some(parked) } else { None }
     }
 
     /// Returns when the message is due, if it is delayed.
@@ -39,8 +50,9 @@ impl SearchCursor {
         let identity = |place| match place {
             Place::Ready(position) => (position, None),
             Place::Delayed { due, record, .. } => (due.0, Some(record)),
+            Place::Parked(parked) => (parked.key, None),
         };
-        identity(self.place) == identity(other.place)
+        self.parked().is_some() == other.parked().is_some() && identity(self.place) == identity(other.place)
     }
 }
 
@@ -50,6 +62,10 @@ impl fmt::Display for SearchCursor {
         match self.place {
             Place::Ready(position) => write!(f, "{position}"),
             Place::Delayed { due, nth, record } => write!(f, "{}-{nth}-{}-{}", due.0, record.index, record.slot),
+            Place::Parked(parked) => {
+                let [key, end, why] = parked.to_numbers();
+                write!(f, "{key}-{end}-{why}")
+            }
         }
     }
 }

@@ -40,6 +40,11 @@ impl FoundMessage {
         Some(Origin::of(&self.stored)?.queue)
     }
 
+    /// Returns whether this cluster knows where it comes from: it has dead-lettered it, or parked it in its own queue.
+    pub fn has_verified_origin(&self) -> bool {
+        self.cursor.parked().is_some() || self.origin().is_some()
+    }
+
     /// Returns the queue that its `x-death` header names, whoever has written that: a migration, a restore, or any publisher.
     pub fn claimed_origin(&self) -> Option<ShortStr> {
         Some(Origin::claimed_by(&self.stored)?.queue)
@@ -85,7 +90,7 @@ impl Broker {
     }
 
     /// Moves such messages to their [origin](FoundMessage::claimed_origin), with the exchange and routing key that they had there
-    /// and without a delivery count.
+    /// and without a delivery count. Parked messages go to the tail of their own queue.
     pub async fn return_found(&self, messages: &[FoundMessage], origin: QueueId) -> Moved {
         self.act_on_found(messages, Action::Return(origin)).await
     }
@@ -114,7 +119,8 @@ impl Broker {
             }
             Action::Move(to) => holder.transfer(&held, to, done).await,
             Action::Return(to) => {
-                held.iter_mut().try_for_each(revive)?;
+                let is_parked = to == holder.queue;
+                held.iter_mut().try_for_each(|held| revive(held, is_parked))?;
                 holder.transfer(&held, to, done).await
             }
         }
@@ -122,8 +128,9 @@ impl Broker {
 }
 
 /// The history stays, so that it counts the next death too.
-fn revive(Held { stored, .. }: &mut Held) -> Result<(), ClientError> {
-    let Some(origin) = Origin::claimed_by(stored) else { return Ok(()) };
+fn revive(Held { stored, .. }: &mut Held, is_parked: bool) -> Result<(), ClientError> {
+    // A parked message has not left its queue, so its history is that of earlier deaths.
+    let Some(origin) = Origin::claimed_by(stored).filter(|_| !is_parked) else { return Ok(()) };
     stored.message.exchange = origin.exchange;
     stored.message.routing_key = origin.routing_key;
     stored.edit_headers([("x-delivery-count", None)]).map_err(|_| unrepaired())

@@ -1,4 +1,4 @@
-//! Pages through the ready and delayed messages of a queue, and evaluates a selector on them.
+//! Pages through the ready, delayed and parked messages of a queue, and evaluates a selector on them.
 
 use std::time::Duration;
 
@@ -72,6 +72,9 @@ impl Broker {
     ) -> Result<FoundPage, AdminError> {
         let queue = search.queue;
         let place = from.map_or(Place::Ready(0), |from| from.place);
+        if matches!(place, Place::Parked(_)) {
+            self.require(Capability::Parking)?;
+        }
         let listed = self.read_queue(queue, Command::Find { queue, from: place }).await?;
         let end = match from {
             Some(from) => from.end,

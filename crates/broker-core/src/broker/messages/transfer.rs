@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     ClientError, Settlement,
+    failure::{self, Failure},
     message::{
         batch::Batch,
         options, ranges,
@@ -22,6 +23,18 @@ use crate::{
     },
     session::commit::atomic::{AtomicCommit, CommitError, Plan, Progress},
 };
+
+/// Returns where a queue is, unless it would drop the messages as they arrive.
+fn target(machine: &metadata::Machine, id: QueueId) -> Result<QueueRef, ClientError> {
+    let queue = machine.queue_by_id(id).ok_or_else(gone)?;
+    let settings = machine.effective_queue(queue);
+    if settings.message_ttl_ms == Some(0) && settings.dead_letter_exchange.is_none() {
+        let named = failure::queue(&queue.name, &queue.vhost);
+        let text = format!("{named} would drop the messages, since its message TTL is 0: choose another queue");
+        return Err(ClientError::from(&Failure::precondition(text)));
+    }
+    Ok(QueueRef { queue: id, group: queue.address() })
+}
 
 /// A commit in progress. It is ended also if its request is cancelled.
 struct Committing<'a> {
@@ -40,8 +53,7 @@ impl Holder {
         if held.is_empty() {
             return Ok(());
         }
-        let address = self.services.metadata().read().queue_by_id(to).map(metadata::Queue::address);
-        let target = QueueRef { queue: to, group: address.ok_or_else(gone)? };
+        let target = target(&self.services.metadata().read(), to)?;
         if !self.has(Capability::AtomicCommits)
             || self.address.local_node().is_some()
             || target.group.local_node().is_some()

@@ -1,6 +1,7 @@
 //! Settles deliveries that the client is done with, gathered per consumer.
 
-use types::{ConsumerKey, GroupId};
+use capabilities::Capability;
+use types::{ConsumerKey, GroupId, SeqRange};
 
 use super::{
     super::{
@@ -12,6 +13,22 @@ use super::{
     Consuming,
 };
 use crate::statistics::Count;
+
+/// Returns the deliveries of a client that is gone. As when its session ends, only the oldest counts as failed.
+fn abandon(shared: &mut Shared, endpoint: &mut Endpoint, group: GroupId, settled: &Settled) {
+    let Settled { queue, consumer, mut range } = *settled;
+    endpoint.excuse(shared, group);
+    let blames_oldest = shared.client.services.metadata().read().has(Capability::FairBlame);
+    let chunk = endpoint.chunk(shared, group);
+    if blames_oldest {
+        chunk.settle(Disposition::Abandon, queue, consumer, SeqRange::one(range.first));
+        chunk.excuse();
+        range.first += 1;
+    }
+    if range.first <= range.last {
+        chunk.settle(Disposition::Abandon, queue, consumer, range);
+    }
+}
 
 impl Consuming {
     /// Gives settled deliveries to their queues: they are done with, or come back.
@@ -28,9 +45,15 @@ impl Consuming {
                 && let Some(group) = self.group_of(cx.shared, settled.consumer, settled.queue)
             {
                 if disposition == Disposition::Abandon {
-                    endpoint.excuse(cx.shared, group);
+                    abandon(cx.shared, endpoint, group, settled);
+                } else {
+                    endpoint.chunk(cx.shared, group).settle(
+                        disposition,
+                        settled.queue,
+                        settled.consumer,
+                        settled.range,
+                    );
                 }
-                endpoint.chunk(cx.shared, group).settle(disposition, settled.queue, settled.consumer, settled.range);
             }
         }
         if self.waiting > 0 || !self.credit_due.is_empty() {

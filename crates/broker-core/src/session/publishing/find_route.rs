@@ -173,7 +173,7 @@ impl Publishing {
             }
         }
         check_destinations(shared, publish, more_keys)?;
-        let mut route = Route::of(&shared.routes);
+        let mut route = held(shared, publish, more_keys).unwrap_or_else(|| Route::of(&shared.routes));
         let has_replies = publish.exchange.is_empty() && add_replies(shared, &mut route, publish, more_keys);
         let route = self.shared_with_last(route);
         if cacheable && !has_replies {
@@ -194,6 +194,15 @@ impl Publishing {
             }
         }
     }
+}
+
+/// Returns the route if exchanges hold the message. One that is mandatory and has no queue now is returned instead.
+fn held(shared: &Shared, publish: &Publish, more_keys: &[Bytes]) -> Option<Route> {
+    if shared.routes.delaying().is_empty() || (publish.mandatory && shared.routes.is_empty()) {
+        return None;
+    }
+    let machine = shared.client.services.metadata().read();
+    Route::held(&shared.routes, &machine, shared.client.vhost.as_bytes(), !more_keys.is_empty())
 }
 
 /// Checks the right and the memory for a long list of routing keys, which takes up to 32 times its size when it is read.
@@ -224,7 +233,7 @@ fn apply_options(
     if options.has_group {
         shared.client.services.group_warnings().check(&shared.client.services, &route);
     }
-    let (asks, properties) = options.finish(publish.view(), route.is_delayed());
+    let (asks, properties) = options.finish(publish.view(), &route);
     Ok(Routed { route, asks, properties })
 }
 

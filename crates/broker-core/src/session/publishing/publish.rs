@@ -48,7 +48,7 @@ impl Publishing {
         if take(&mut self.was_wide) && cx.shared.time_slices.current.is_over() {
             return Ok(Taken::Paused(Until::NextSlice));
         }
-        if self.paused.is_none() && retry::follows_pause(cx, publish) {
+        if self.paused.is_none() && retry::may_lack_bindings(cx, publish) {
             return Ok(Taken::Retry);
         }
         let mut paused = self.paused.take();
@@ -184,7 +184,8 @@ impl Publishing {
         let id = publish.forward.as_ref().and_then(|forward| forward.id);
         // Links and restores have their own deduplication, and may bring back a message on purpose.
         let keys = if cx.shared.client.services.deduplicating().version() > 0 && publish.forward.is_none() {
-            self.keys.get_or_insert_default().find(&cx.shared.client, route, publish.view())
+            let (table, user) = (cx.shared.client.services.deduplicating(), cx.shared.client.user_name());
+            self.keys.get_or_insert_default().find(table, user.as_bytes(), route, publish.view())
         } else {
             &[]
         };

@@ -242,9 +242,8 @@ fn check_exchanges(wanted: &Definitions, findings: &mut Findings) {
     for exchange in &wanted.exchanges {
         let mut add = |remark| findings.add(remark, in_vhost("exchange", &exchange.name, &exchange.vhost));
         match exchange.kind.as_str() {
-            "x-delayed-message" | "x-recent-history" => {
-                add("Not moved: messages that are still inside the exchange at `finish`")
-            }
+            "x-delayed-message" => add("`finish` waits until its delayed messages are due, unless --skip names it"),
+            "x-recent-history" => add("Not moved: messages that are still inside the exchange at `finish`"),
             "x-consistent-hash" | "x-modulus-hash" => {
                 add("Maps keys to other queues in this cluster: if order matters, drain its queues first")
             }

@@ -22,6 +22,7 @@ use crate::{
 
 pub(super) const QUEUES: &str = "queues?columns=vhost,name,type,exclusive,auto_delete,arguments,messages,message_bytes,consumers,message_stats.deliver_get";
 pub(super) const CONNECTIONS: &str = "connections?columns=vhost,name,user,protocol,client_properties";
+const EXCHANGES: &str = "exchanges?columns=vhost,name,messages_delayed";
 const NO_SHOVEL: &str =
     "it is new and has no shovel yet; `migrate start`, `back` or `finish` adds one, up to links.count_max";
 const NO_DESTINATION: &str = "it does not exist in the other cluster; declare it there, or delete it";
@@ -120,12 +121,29 @@ impl Migration<'_> {
                 left_out.push(json!({"vhost": source.vhost, "name": source.name, "messages": source.messages}));
             }
         }
+        queues.extend(self.delaying_exchanges(direction)?);
         queues.sort_by_key(|row| (row.problem.is_none(), Reverse(row.left)));
         let mut clients = self.clients(&connections)?;
         if direction == Direction::Forward && self.old.lacks_statistics() {
             discount_shovels(&mut clients, own_connections(links.values().copied()), &self.old.user);
         }
         Ok(Status { direction, queues, left_out, clients })
+    }
+
+    /// Returns a row for each exchange of the source that holds delayed messages. They come to its queues, as those of a delay queue do.
+    fn delaying_exchanges(&self, direction: Direction) -> Result<Vec<Row>> {
+        let exchanges = match direction {
+            Direction::Forward => self.old.get(EXCHANGES)?,
+            Direction::Back => self.new.get(EXCHANGES)?,
+        };
+        let row = |exchange: &Value| {
+            let [vhost, name] = ["vhost", "name"].map(|key| exchange[key].as_str().unwrap_or_default().to_owned());
+            let left = exchange["messages_delayed"].as_u64().filter(|left| *left > 0)?;
+            let is_wanted = self.moves(&Queue { vhost: vhost.clone(), name: name.clone(), ..Queue::default() });
+            let state = Some("delayed in the exchange".to_owned());
+            is_wanted.then(|| Row { vhost, queue: name, left, state, is_delay: true, ..Row::default() })
+        };
+        Ok(output::items(&exchanges).iter().filter_map(row).collect())
     }
 
     pub(super) fn clients(&self, connections: &Value) -> Result<Vec<Client>> {

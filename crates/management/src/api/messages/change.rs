@@ -24,13 +24,14 @@ use crate::{
 const LOGGED_SELECTOR: usize = 500;
 
 /// The fields of an [`Order`] that limit it.
-pub(super) const CONDITIONS: &[&str] = &["selector", "id", "cursor", "count", "dry_run"];
+pub(super) const CONDITIONS: &[&str] = &["selector", "parked", "id", "cursor", "count", "dry_run"];
 
 /// A misspelt `selector` or `dry_run` must not change all messages, so unknown fields are refused.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Order {
     selector: String,
+    parked: bool,
     id: Option<String>,
     cursor: Option<String>,
     count: Option<usize>,
@@ -66,28 +67,28 @@ struct Run<'a> {
     report: MessageReport,
 }
 
-pub(super) async fn delete(
+pub(super) async fn delete<const OF_EXCHANGE: bool>(
     State(app): State<App>,
     caller: Caller,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Names(names): Names<2>,
     Body(order): Body<Order>,
 ) -> Outcome {
-    let run = Run::begin(&app, &caller, &peer, &names, &order).await?;
-    if order.selector.trim().is_empty() && order.id.is_none() {
+    let run = Run::begin::<OF_EXCHANGE>(&app, &caller, &peer, &names, &order).await?;
+    if order.selector.trim().is_empty() && order.id.is_none() && !order.parked {
         return Err(Failure::bad_request("selector or id is required; the selector TRUE matches all messages"));
     }
     run.complete(&order, Action::Delete).await
 }
 
-pub(super) async fn move_to(
+pub(super) async fn move_to<const OF_EXCHANGE: bool>(
     State(app): State<App>,
     caller: Caller,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Names(names): Names<2>,
     Body(order): Body<Order>,
 ) -> Outcome {
-    let run = Run::begin(&app, &caller, &peer, &names, &order).await?;
+    let run = Run::begin::<OF_EXCHANGE>(&app, &caller, &peer, &names, &order).await?;
     let to = short("the queue's name", order.to.as_deref().ok_or_else(|| Failure::bad_request("to is required"))?)?;
     caller.may_move_to(&app, run.vhost, &to).await?;
     let target = caller.find_queue(&app, QueueUse::Take, run.vhost, &to)?;
@@ -104,11 +105,11 @@ pub(super) async fn return_to_origin(
     Names(names): Names<2>,
     Body(order): Body<Order>,
 ) -> Outcome {
-    Run::begin(&app, &caller, &peer, &names, &order).await?.complete(&order, Action::Return).await
+    Run::begin::<false>(&app, &caller, &peer, &names, &order).await?.complete(&order, Action::Return).await
 }
 
 impl<'a> Run<'a> {
-    async fn begin(
+    async fn begin<const OF_EXCHANGE: bool>(
         app: &'a App,
         caller: &'a Caller,
         peer: &Peer,
@@ -116,7 +117,12 @@ impl<'a> Run<'a> {
         order: &Order,
     ) -> Result<Self, Failure> {
         let cursor = order.id.as_deref().or(order.cursor.as_deref());
-        let scan = Scan::begin(app, caller, names, &order.selector, cursor, order.count.unwrap_or(usize::MAX)).await?;
+        let mut scan =
+            Scan::begin::<OF_EXCHANGE>(app, caller, names, &order.selector, cursor, order.count.unwrap_or(usize::MAX))
+                .await?;
+        if order.parked {
+            scan.skip_to_parked();
+        }
         peer.extend();
         let report = MessageReport::default();
         Ok(Run { app, caller, vhost: &names[0], is_dry: order.dry_run, scan, origins: BTreeMap::new(), report })
@@ -131,8 +137,9 @@ impl<'a> Run<'a> {
         report.examined = scan.examined;
         report.next = scan.cursor.filter(|_| report.stopped.is_none()).map(|cursor| cursor.to_string());
         let detail = format!(
-            "dry_run={} done={} selector={:?} id={} stopped={} results={}",
+            "dry_run={} {}done={} selector={:?} id={} stopped={} results={}",
             order.dry_run,
+            if order.parked { "parked=true " } else { "" },
             report.done,
             cut(&order.selector, LOGGED_SELECTOR),
             json!(order.id),
@@ -176,7 +183,9 @@ impl<'a> Run<'a> {
                 }
                 for (origin, messages) in by_origin {
                     // Runs keep the order, which sorting the messages into two lists would not.
-                    for run in messages.chunk_by(|one, next| one.origin().is_some() == next.origin().is_some()) {
+                    let kind =
+                        |message: &FoundMessage| (message.has_verified_origin(), message.cursor.parked().is_some());
+                    for run in messages.chunk_by(|one, next| kind(one) == kind(next)) {
                         self.return_to(&origin, run).await?;
                     }
                 }
@@ -185,9 +194,9 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The origin of either all messages or none must be verified.
+    /// Either all messages or none must have a verified origin, and be parked.
     async fn return_to(&mut self, name: &ShortStr, messages: &[FoundMessage]) -> Result<(), ClientError> {
-        let to = if messages[0].origin().is_some() { To::Queue(name) } else { To::ClaimedOrigin(name) };
+        let to = if messages[0].has_verified_origin() { To::Queue(name) } else { To::ClaimedOrigin(name) };
         let mut origin = match self.origins.get(name) {
             Some(known) => *known,
             None => self.check_origin(name).await,
@@ -195,6 +204,9 @@ impl<'a> Run<'a> {
         let app = self.app;
         match origin {
             Err(reason) => self.note(to, Some(reason), number(messages)),
+            Ok(queue) if queue == self.scan.queue && messages[0].cursor.parked().is_none() => {
+                self.note(to, Some("already in its queue"), number(messages));
+            }
             Ok(queue) => match self.count(to, messages, app.broker.return_found(messages, queue)).await {
                 // A delayed message that is put back gets a later place, where the run would find it again.
                 Err(ClientError::Rejected) if messages.iter().all(|message| message.cursor.due().is_none()) => {
@@ -210,7 +222,6 @@ impl<'a> Run<'a> {
     async fn check_origin(&self, name: &ShortStr) -> Result<QueueId, &'static str> {
         self.caller.may_move_to(self.app, self.vhost, name).await.map_err(|_| "access refused")?;
         match self.caller.find_queue(self.app, QueueUse::Take, self.vhost, name) {
-            Ok(queue) if queue == self.scan.queue => Err("already in its queue"),
             Ok(queue) => Ok(queue),
             Err(failure) if failure.status == StatusCode::NOT_FOUND => Err("queue not found"),
             Err(_) => Err("queue exclusive"),

@@ -29,6 +29,7 @@ const TIME_SLICE: Duration = Duration::from_secs(1);
 #[serde(default)]
 pub(super) struct Parameters {
     selector: String,
+    parked: bool,
     cursor: Option<String>,
     count: Option<usize>,
     truncate: Option<usize>,
@@ -51,8 +52,8 @@ pub(super) struct Scan {
 }
 
 impl Scan {
-    /// Checks the caller's right to read the queue, and the parameters.
-    pub(super) async fn begin(
+    /// Checks the caller's right to read the queue or exchange, and the parameters.
+    pub(super) async fn begin<const OF_EXCHANGE: bool>(
         app: &App,
         caller: &Caller,
         names: &[ShortStr; 2],
@@ -60,7 +61,11 @@ impl Scan {
         cursor: Option<&str>,
         wanted: usize,
     ) -> Result<Self, Failure> {
-        let queue = caller.use_queue(app, QueueUse::Take, names).await?;
+        let queue = if OF_EXCHANGE {
+            caller.use_held(app, names).await?
+        } else {
+            caller.use_queue(app, QueueUse::Take, names).await?
+        };
         if wanted == 0 {
             return Err(Failure::bad_request("count must be at least 1"));
         }
@@ -69,6 +74,13 @@ impl Scan {
         let cursor = cursor.map(|text| SearchCursor::parse(text, queue).ok_or_else(invalid)).transpose()?;
         let accepts_claims = caller.administrates().is_ok();
         Ok(Scan { queue, cursor, examined: 0, search, accepts_claims, wanted, pages: 0, began: Instant::now() })
+    }
+
+    /// Leaves out the messages that are not parked. They come first, so later requests of the search are past them.
+    pub(super) fn skip_to_parked(&mut self) {
+        if self.cursor.is_none_or(|cursor| cursor.parked().is_none()) {
+            self.cursor = Some(SearchCursor::first_parked(self.queue));
+        }
     }
 
     /// Returns whether this request examines another page.
@@ -80,6 +92,9 @@ impl Scan {
     /// Returns the queue to which a message can be returned. Any publisher can write an `x-death` header, so one that this
     /// cluster has not written only counts if the queue that it names does send its dead letters here.
     pub(super) fn origin_of(&self, app: &App, message: &FoundMessage) -> Option<ShortStr> {
+        if message.cursor.parked().is_some() {
+            return app.broker.read_metadata().queue_by_id(self.queue).map(|queue| queue.name.clone());
+        }
         message.origin().or_else(|| {
             let claimed = self.accepts_claims.then(|| message.claimed_origin())??;
             may_have_died_in(&app.broker.read_metadata(), self.queue, &claimed)?.then_some(claimed)
@@ -113,20 +128,24 @@ fn may_have_died_in(machine: &Machine, queue: QueueId, origin: &ShortStr) -> Opt
     Some(machine.bindings_between(queue.vhost.as_bytes(), &exchange, &destination).next().is_some())
 }
 
-pub(super) async fn list(
+pub(super) async fn list<const OF_EXCHANGE: bool>(
     State(app): State<App>,
     caller: Caller,
     Names(names): Names<2>,
     Query(asked): Query<Parameters>,
 ) -> Outcome {
     let count = asked.count.unwrap_or(SEEN).min(SEEN_MAX);
-    let mut scan = Scan::begin(&app, &caller, &names, &asked.selector, asked.cursor.as_deref(), count).await?;
+    let mut scan =
+        Scan::begin::<OF_EXCHANGE>(&app, &caller, &names, &asked.selector, asked.cursor.as_deref(), count).await?;
+    if asked.parked {
+        scan.skip_to_parked();
+    }
     let mut text = br#"{"messages":["#.to_vec();
     while scan.continues() && text.len() < SMALL_ANSWER_BYTES {
         for message in scan.next_page(&app).await.map_err(refused)? {
             let cursor = message.cursor;
-            let origin = scan.origin_of(&app, &message).map(|queue| queue.to_string());
-            let is_unverified = origin.is_some() && message.origin().is_none();
+            let origin = scan.origin_of(&app, &message).filter(|_| !OF_EXCHANGE).map(|queue| queue.to_string());
+            let is_unverified = origin.is_some() && !message.has_verified_origin();
             let mut view = record(&message.into_amqp091(&names[1]), asked.truncate.unwrap_or(SEEN_BODY));
             view["id"] = json!(cursor.to_string());
             view["origin"] = json!(origin);
@@ -134,6 +153,9 @@ pub(super) async fn list(
                 view["origin_unverified"] = json!(true);
             }
             view["delayed_until"] = json!(cursor.due().map(|due| due.0));
+            if let Some(parked) = cursor.parked() {
+                view["parked"] = json!({"reason": parked.reason.as_str(), "cause": parked.cause.as_str()});
+            }
             append(&mut text, &view);
         }
     }

@@ -3,19 +3,22 @@
 use std::cmp::Reverse;
 
 use api_documents::{Problem, ProblemObject, Problems};
-use metadata::{Measure, Quota, Tenant};
+use metadata::{Measure, Quota, Tenant, subscriptions};
+use types::QueueId;
 
 use super::LISTED_MAX;
 use crate::{
     api::caller::Caller,
     app::App,
     limit_usage::{Level, LimitUsage},
-    problems::{QUEUE_STUCK, QUOTA_FILLS, QUOTA_FULL},
-    words::{size, span},
+    problems::{Kind, MESSAGES_PARKED, QUEUE_STUCK, QUOTA_FILLS, QUOTA_FULL, SESSION_IDLE},
+    words::{counted, size, span},
 };
 
 /// A queue with consumers is stuck if its oldest message is older. Unit: seconds.
 const HEAD_AGE_MAX_S: u64 = 3600;
+/// An MQTT session without a connection is listed if its oldest message is older. Unit: seconds.
+const SESSION_AGE_MAX_S: u64 = 7 * 24 * 3600;
 
 pub(super) fn add(app: &App, caller: &Caller, all: &mut Problems) {
     let limits = LimitUsage::in_force(&app.broker, |machine, tenant| match tenant {
@@ -24,16 +27,45 @@ pub(super) fn add(app: &App, caller: &Caller, all: &mut Problems) {
     });
     all.problems.extend(limits.iter().filter_map(of_quota));
 
-    let mut stuck = app.statistics.queues_older_than(HEAD_AGE_MAX_S);
-    stuck.sort_unstable_by_key(|(queue, age_s)| (Reverse(*age_s), *queue));
+    let stuck = app.statistics.queues_older_than(HEAD_AGE_MAX_S, true);
+    add_queues(app, caller, all, QUEUE_STUCK, stuck, |age_s| {
+        format!("has consumers, but its oldest message is {} old", span(age_s))
+    });
+    add_queues(app, caller, all, MESSAGES_PARKED, app.statistics.queues_with_parked(), |parked| {
+        format!("has {}", counted(parked, "parked message"))
+    });
+    let mut idle = app.statistics.queues_older_than(SESSION_AGE_MAX_S, false);
     let machine = app.broker.read_metadata();
-    let queues = stuck.into_iter().filter_map(|(queue, age_s)| Some((machine.queue_by_id(queue)?, age_s)));
+    idle.retain(|(queue, _)| {
+        machine.queue_by_id(*queue).is_some_and(|it| subscriptions::is_session(it.name.as_bytes()))
+    });
+    drop(machine);
+    add_queues(app, caller, all, SESSION_IDLE, idle, |age_s| {
+        format!("belongs to an MQTT session that is offline, and its oldest message is {} old", span(age_s))
+    });
+}
+
+/// Adds a problem for each queue, those with the highest figures first. `what` describes a queue by its figure.
+fn add_queues(
+    app: &App,
+    caller: &Caller,
+    all: &mut Problems,
+    kind: Kind,
+    mut queues: Vec<(QueueId, u64)>,
+    what: impl Fn(u64) -> String,
+) {
+    queues.sort_unstable_by_key(|(queue, figure)| (Reverse(*figure), *queue));
+    let machine = app.broker.read_metadata();
+    let queues = queues.into_iter().filter_map(|(queue, figure)| Some((machine.queue_by_id(queue)?, figure)));
     let mut known = queues.filter(|(queue, _)| !queue.is_state() && caller.knows(&machine, queue.vhost.as_bytes()));
-    all.problems.extend(known.by_ref().take(LISTED_MAX).map(|(queue, age_s)| {
-        let (vhost, name, age) = (queue.vhost.to_string(), queue.name.to_string(), span(age_s));
-        let cause =
-            format!("Queue '{name}' in virtual host '{vhost}' has consumers, but its oldest message is {age} old.");
-        QUEUE_STUCK.of(ProblemObject::Queue { vhost, name }, cause)
+    all.problems.extend(known.by_ref().take(LISTED_MAX).map(|(queue, figure)| {
+        let (vhost, name) = (queue.vhost.to_string(), queue.name.to_string());
+        let rest = format!("'{name}' in virtual host '{vhost}' {}.", what(figure));
+        if queue.is_history {
+            kind.of(ProblemObject::Vhost { name: vhost }, format!("Exchange {rest}"))
+        } else {
+            kind.of(ProblemObject::Queue { vhost, name }, format!("Queue {rest}"))
+        }
     }));
     all.omitted += known.count();
 }

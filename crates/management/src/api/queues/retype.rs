@@ -26,7 +26,7 @@ pub(super) fn check_policies(
 fn risk(old: &QueueSettings, new: &QueueSettings) -> Option<&'static str> {
     let is_lowered = |old: Option<u64>, new: Option<u64>| new.is_some_and(|new| old.is_none_or(|old| new < old));
     let has_limit = new.max_length.is_some() || new.max_length_bytes.is_some();
-    let keeps_letters = |settings: &QueueSettings| settings.dead_letter_strategy == DeadLetterStrategy::AtLeastOnce;
+    let keeps_letters = |settings: &QueueSettings| settings.dead_letter_strategy != DeadLetterStrategy::AtMostOnce;
     if is_lowered(old.max_length, new.max_length) {
         Some("lower max-length")
     } else if is_lowered(old.max_length_bytes, new.max_length_bytes) {

@@ -186,6 +186,7 @@ fn statistics(app: &App, draft: &Draft, levels: &Levels) -> QueueStatistics {
         message_bytes_delayed: levels.delayed_bytes,
         messages_dlx: levels.dead_letters,
         message_bytes_dlx: levels.dead_letter_bytes,
+        messages_parked: levels.parked,
         message_fates: levels.fates().filter(|_| draft.has_fates),
         memory: app.view.queue_memory(draft.group, draft.queue).unwrap_or(levels.memory).max(EMPTY_QUEUE_BYTES),
         consumer_utilisation: utilisation,

@@ -145,6 +145,9 @@ pub(crate) const OWN: Family<Node> = Family {
             "Body size of unacknowledged messages in queues that the node leads",
             |node| of(node, |depth| depth.unacked_bytes),
         ),
+        gauge("quorate_messages_parked", "Parked messages in queues that the node leads", |node| {
+            of(node, |depth| depth.parked)
+        }),
         gauge(
             "quorate_oldest_message_age_seconds",
             "Age of the oldest message in queues with consumers that the node leads",

@@ -112,6 +112,8 @@ export interface Queue extends Totals {
   head_message_timestamp?: number | null;
   messages_delayed?: number;
   messages_dlx?: number;
+  /** Those of `messages_dlx` that have nowhere to go. */
+  messages_parked?: number;
   message_fates?: { published: number; consumed: number; held: number; discarded: Record<string, number> };
   /** In seconds. */
   head_message_age?: number | null;
@@ -205,6 +207,7 @@ export interface Exchange {
   auto_delete: boolean;
   internal: boolean;
   arguments: Record<string, unknown>;
+  messages_delayed?: number;
   policy?: string | null;
   message_stats?: MessageStats;
 }

@@ -9,10 +9,14 @@ export interface Found extends Message {
   /** Set if only a header that any publisher can write names the origin. */
   origin_unverified?: boolean;
   delayed_until: number | null;
+  /** Why the message died, and why it was not forwarded. */
+  parked?: { reason: string; cause: string };
 }
 
 export interface Findings {
   selector: string;
+  /** Set if only parked messages are searched. */
+  parked?: true;
   messages: Found[];
   examined: number;
   /** Undefined before the first request, and null after the last. */
@@ -21,6 +25,7 @@ export interface Findings {
 
 export interface Order {
   selector?: string;
+  parked?: true;
   id?: string;
   to?: string;
   dry_run: boolean;
@@ -38,15 +43,18 @@ const SHOWN = 20;
 
 /** Yields the findings after each request, until there is another page of them. */
 export async function* search(base: string, before: Findings): AsyncGenerator<Findings> {
-  const { selector } = before;
+  const { selector, parked } = before;
   const wanted = before.messages.length + SHOWN;
   let sum = before;
   while (sum.next !== null && sum.messages.length < wanted) {
-    const query = { selector, cursor: sum.next, count: wanted - sum.messages.length };
-    const { messages, examined, next } = await request<Required<Omit<Findings, "selector">>>(`${base}/search`, {
-      query,
-    });
-    sum = { selector, next, messages: [...sum.messages, ...messages], examined: sum.examined + examined };
+    const query = { selector, parked, cursor: sum.next, count: wanted - sum.messages.length };
+    const { messages, examined, next } = await request<Required<Omit<Findings, "selector" | "parked">>>(
+      `${base}/search`,
+      {
+        query,
+      },
+    );
+    sum = { ...before, next, messages: [...sum.messages, ...messages], examined: sum.examined + examined };
     yield sum;
   }
 }

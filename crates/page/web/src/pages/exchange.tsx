@@ -1,7 +1,7 @@
 import { useMemo } from "preact/hooks";
 import { request } from "../core/client";
 import type { Binding, Exchange as Document } from "../core/documents";
-import { rate } from "../core/format";
+import { count, rate } from "../core/format";
 import { useLive } from "../core/live";
 import { go } from "../core/router";
 import { rates } from "../core/samples";
@@ -59,6 +59,7 @@ export function Exchange({ vhost, name }: { vhost: string; name: string }) {
               of={[
                 ["Type", <Name name={data.type} />],
                 ["Features", <Features of={data} />],
+                data.messages_delayed !== undefined && ["Delayed messages", count(data.messages_delayed)],
                 ["Policy", data.policy ? <Name name={data.policy} /> : "none"],
               ]}
               wide={[["Arguments", <Pairs of={data.arguments} />]]}

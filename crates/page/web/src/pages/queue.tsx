@@ -192,13 +192,14 @@ function MoveAndPurge({ queue, live }: { queue: Document; live: Live<Document> }
         }}
         done={live.reload}
       >
-        <p>Delayed messages and waiting dead letters are deleted too. Unacknowledged messages are not.</p>
+        <p>Delayed and parked messages and waiting dead letters are deleted too. Unacknowledged messages are not.</p>
       </Action>
     </>
   );
 }
 
 function Numbers({ queue }: { queue: Document }) {
+  const { messages_dlx: letters = 0, messages_parked: parked = 0 } = queue;
   const numbers = [
     ...(queue.type === "stream"
       ? [["Messages retained", count(queue.messages)]]
@@ -206,7 +207,8 @@ function Numbers({ queue }: { queue: Document }) {
           ["Ready", count(queue.messages_ready)],
           ["Unacknowledged", count(queue.messages_unacknowledged)],
           ...(queue.messages_delayed ? [["Delayed", count(queue.messages_delayed)]] : []),
-          ...(queue.messages_dlx ? [["Dead letters to forward", count(queue.messages_dlx)]] : []),
+          ...(letters > parked ? [["Dead letters to forward", count(letters - parked)]] : []),
+          ...(parked > 0 ? [["Parked", count(parked)]] : []),
           ["Oldest message", age(queue.head_message_age)],
         ]),
     ["Size", bytes(queue.message_bytes)],

@@ -11,7 +11,8 @@ import { Notice } from "../ui/notice";
 const VERBS = {
   Return: {
     past: "returned",
-    effect: "Each dead letter goes to the queue in which it died, with its routing key and a fresh delivery count.",
+    effect:
+      "Each dead letter goes to the queue in which it died, with its routing key and a fresh delivery count. A parked message becomes ready again.",
   },
   Move: { past: "moved", effect: "Messages keep their headers and routing keys." },
   Delete: { past: "deleted", effect: "Deleted messages are not dead-lettered, and cannot be restored." },
@@ -30,6 +31,8 @@ interface Props {
   base: string;
   queue: string;
   selector: string;
+  /** Limits the change to parked messages. */
+  parked?: true;
   /** Names the only message to change. */
   id?: string;
   disabled: boolean;
@@ -37,7 +40,7 @@ interface Props {
   removed: (id: string | undefined) => void;
 }
 
-export function Change({ verb, base, queue, selector, id, disabled, report, removed }: Props) {
+export function Change({ verb, base, queue, selector, parked, id, disabled, report, removed }: Props) {
   const [progress, setProgress] = useState("");
   const running = useRef<AbortController>(null);
   const isAll = id === undefined;
@@ -46,6 +49,7 @@ export function Change({ verb, base, queue, selector, id, disabled, report, remo
     running.current = new AbortController();
     const { signal } = running.current;
     const order: Order = { dry_run: form.has("dry"), ...(isAll ? { selector: selector.trim() || "TRUE" } : { id }) };
+    if (parked) order.parked = parked;
     if (verb === "Move") order.to = form.text("to");
     let text = "";
     let done = 0;

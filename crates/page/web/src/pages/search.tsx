@@ -14,6 +14,8 @@ import { Change, type Outcome, Summary } from "./search-actions";
 export function Search({ queue: { vhost, name }, changed }: { queue: Queue; changed: () => void }) {
   const base = path`quorate/queues/${vhost}/${name}/messages`;
   const [selector, setSelector] = useState("");
+  const [onlyParked, setOnlyParked] = useState(false);
+  const scope = onlyParked ? ({ parked: true } as const) : {};
   const [findings, setFindings] = useState<Findings>();
   const [outcome, setOutcome] = useState<Outcome>();
   const [error, setError] = useState<string>();
@@ -49,7 +51,8 @@ export function Search({ queue: { vhost, name }, changed }: { queue: Queue; chan
     base,
     queue: name,
     selector,
-    disabled: isBusy || selector !== findings?.selector,
+    ...scope,
+    disabled: isBusy || selector !== findings?.selector || scope.parked !== findings.parked,
     report: setOutcome,
     removed,
   };
@@ -63,7 +66,7 @@ export function Search({ queue: { vhost, name }, changed }: { queue: Queue; chan
           event.preventDefault();
           setFindings(undefined);
           setOutcome(undefined);
-          void find({ selector, messages: [], examined: 0 });
+          void find({ selector, ...scope, messages: [], examined: 0 });
         }}
       >
         <input
@@ -74,6 +77,14 @@ export function Search({ queue: { vhost, name }, changed }: { queue: Queue; chan
           value={selector}
           onInput={(event) => setSelector(event.currentTarget.value)}
         />
+        <label>
+          <input
+            type="checkbox"
+            checked={onlyParked}
+            onChange={(event) => setOnlyParked(event.currentTarget.checked)}
+          />{" "}
+          Only parked
+        </label>
         <button type="submit" disabled={isBusy}>
           Find
         </button>
@@ -82,7 +93,7 @@ export function Search({ queue: { vhost, name }, changed }: { queue: Queue; chan
             Stop
           </button>
         )}
-        <span class="quiet">A JMS selector on headers. Leave it empty for all ready and delayed messages.</span>
+        <span class="quiet">A JMS selector on headers. Leave it empty for all ready, delayed and parked messages.</span>
       </form>
       {error !== undefined && <Notice kind="error">{error}</Notice>}
       {outcome !== undefined && <Summary {...outcome} />}
@@ -106,7 +117,12 @@ export function Search({ queue: { vhost, name }, changed }: { queue: Queue; chan
                   {message.origin !== null && <Change {...common} verb="Return" id={message.id} />}
                   <Change {...common} verb="Move" id={message.id} />
                   <Change {...common} verb="Delete" id={message.id} />
-                  {message.origin !== null && (
+                  {message.parked !== undefined && (
+                    <Badge>
+                      parked: {message.parked.reason.replace("_", " ")}, {message.parked.cause.replace("_", " ")}
+                    </Badge>
+                  )}
+                  {message.origin !== null && message.parked === undefined && (
                     <span>
                       Dead letter from <QueueLink vhost={vhost} name={message.origin} />
                     </span>

@@ -134,7 +134,11 @@ impl Definitions {
     /// Format 2 begins with a policy for senders, and takes streams only from its first signing key on.
     fn switch(&mut self, format: DataFormat) {
         self.format = format;
-        if format == DataFormat::V2 {
+        if format == DataFormat::V6 {
+            self.add_delayed_exchange("before");
+            self.add(&Command::adopt(format));
+            self.add_delayed_exchange("after");
+        } else if format == DataFormat::V2 {
             self.add(&Command::PutPolicy(policy("senders", "^s", [(senders::VIEW, word("user-id"))])));
             self.add_formats_witnesses();
             self.add(&signing_key());
@@ -142,6 +146,20 @@ impl Definitions {
             self.add(&Command::adopt(format));
         }
         self.add_formats_witnesses();
+    }
+
+    fn add_delayed_exchange(&mut self, name: &str) {
+        self.add(&Command::DeclareExchange(DeclareExchange {
+            vhost: VHOST,
+            name: text(name),
+            kind: text("x-delayed-message"),
+            durable: true,
+            auto_delete: false,
+            internal: false,
+            arguments: table([("x-delayed-type", word("direct"))]),
+            history: None,
+        }));
+        self.entries.last_mut().expect("there is an entry").state = Some(State::default());
     }
 
     /// Declares the stream and the exchange that early formats refuse, or store differently.

@@ -152,10 +152,10 @@ impl History {
         self.rig.model.detach(key);
         let mut held = self.held();
         held.sort();
-        for (_, _, record) in held.into_iter().filter(|(holder, ..)| *holder == key) {
+        for (at, (_, _, record)) in held.into_iter().filter(|(holder, ..)| *holder == key).enumerate() {
             self.rig.model.settle(
                 record,
-                SettlementKind::Return { failed: true },
+                SettlementKind::Return { failed: at == 0 },
                 self.rig.model.config.delivery_limit,
             );
         }

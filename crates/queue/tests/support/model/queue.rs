@@ -314,6 +314,11 @@ impl Queue {
             if counts && self.config.delivery_limit.is_some_and(|limit| delivery_count > limit) {
                 self.given_up += 1;
                 self.bury(message, DeathReason::DeliveryLimit, now);
+                if self.config.parks_at_limit && self.config.dead_letter.is_none() {
+                    self.letters.made[DeathReason::DeliveryLimit as usize] += 1;
+                    self.letters.last_number += 1;
+                    self.letters.park_new(self.letters.last_number, (message, DeathReason::DeliveryLimit, now));
+                }
             } else if message.expires_at <= now {
                 self.expired += 1;
                 self.bury(message, DeathReason::Expired, now);
@@ -401,7 +406,7 @@ impl Queue {
         let mut messages: Vec<&Message> = self.ready.iter().collect();
         let counts_letters = self.config.dead_letter == Some(DeadLetterStrategy::AtLeastOnce);
         if counts_letters && self.config.overflow != Overflow::DropHead {
-            messages.extend(self.letters.all());
+            messages.extend(self.letters.deliverable());
         }
         (messages.len() as u64, messages.iter().map(|message| u64::from(message.size)).sum())
     }
@@ -415,6 +420,10 @@ impl Queue {
     /// Drops messages as long as there are too many.
     pub fn bound(&mut self, id: QueueId, now: u64, effects: &mut Effects) {
         self.sort();
+        while self.config.overflow == Overflow::DropHead
+            && self.has_too_many_parked()
+            && self.letters.drop_oldest_parked()
+        {}
         if self.config.overflow != Overflow::DropHead || self.has_room(0, 0) {
             return;
         }
@@ -426,6 +435,13 @@ impl Queue {
             self.dropped += 1;
             self.bury(message, DeathReason::MaxLength, now);
         }
+    }
+
+    fn has_too_many_parked(&self) -> bool {
+        let parked = self.letters.all_parked();
+        let bytes: u64 = parked.iter().map(|message| u64::from(message.size)).sum();
+        self.config.max_length.is_some_and(|max| parked.len() as u64 > max)
+            || self.config.max_length_bytes.is_some_and(|max| bytes > max)
     }
 
     /// How a new message ranks.
@@ -655,7 +671,13 @@ impl Queue {
         }
         for consumer in std::mem::take(&mut self.consumers) {
             if consumer.key.session == session {
-                self.put_back(consumer.held.into_iter().map(|(_, message)| message).collect(), true, now);
+                let was_node_loss = self.moment.is_node_loss;
+                for (_, message) in consumer.held {
+                    self.put_back(vec![message], true, now);
+                    // Only the oldest can have caused the end.
+                    self.moment.is_node_loss |= self.moment.is_latest;
+                }
+                self.moment.is_node_loss = was_node_loss;
             } else {
                 self.consumers.push(consumer);
             }

@@ -5,7 +5,7 @@ use queue::{Cancelled, QueueEnded};
 use types::{BlobBuilder, QueueId, RecordParts};
 
 use super::*;
-use crate::api::{AckOrder, AlarmKind, Answer, DeadLetterBatch, SessionDelivery};
+use crate::api::{AckOrder, AlarmKind, DeadLetterBatch, SessionDelivery};
 
 const GROUP: GroupId = GroupId(1);
 const NODE: NodeId = NodeId(1);
@@ -18,6 +18,7 @@ const NOBODY: SessionId = SessionId { node: NODE, serial: 0 };
 enum Told {
     Replied(u64, ChunkReplies),
     Lost,
+    PurgedLate(QueueId, u64),
 }
 
 /// The way to the leaders and the sessions, which only note what comes.
@@ -64,6 +65,10 @@ impl Sessions for Ends {
 
     fn alarms_changed(&self, _: Vec<(NodeId, AlarmKind)>) {
         unreachable!("no alarm stands here");
+    }
+
+    fn purged_late(&self, queue: QueueId, messages: u64) {
+        self.told.lock().push(Told::PurgedLate(queue, messages));
     }
 
     fn sessions_lost(&self, group: GroupId) {
@@ -117,11 +122,11 @@ impl Bench {
 }
 
 fn done() -> AnswerResult {
-    AnswerResult::Applied(vec![Answer::Reply(queue::Reply::Done)])
+    AnswerResult::Applied(vec![Answer::Reply(Reply::Done)])
 }
 
 fn replied(token: u64) -> Told {
-    Told::Replied(token, ChunkReplies::Applied(vec![Answer::Reply(queue::Reply::Done)]))
+    Told::Replied(token, ChunkReplies::Applied(vec![Answer::Reply(Reply::Done)]))
 }
 
 fn to(leader: u64, seqs: std::ops::RangeInclusive<u64>) -> Vec<(u64, u64)> {
@@ -353,6 +358,17 @@ fn a_purge_or_deletion_that_has_timed_out_is_not_sent_again() {
     assert_eq!(bench.told(), [unavailable(1)]);
     let inspect = || Command::Inspect { queue };
     assert_eq!(resent(3), Some((1, vec![inspect(), Command::CloseSession, inspect()])));
+}
+
+#[test]
+fn a_purge_that_was_withdrawn_too_late_is_reported() {
+    let bench = Bench::led_by(2);
+    bench.submit(1..=2);
+    bench.ticks(TICKS_MAX + 1);
+    bench.told();
+    bench.answer(1, AnswerResult::Applied(vec![Answer::Reply(Reply::Purged { messages: 7 })]));
+    bench.answer(2, AnswerResult::Applied(vec![Answer::Reply(Reply::Depth { messages: 3, consumers: 0 })]));
+    assert_eq!(bench.told(), [Told::PurgedLate(QueueId(1), 7)]);
 }
 
 #[test]

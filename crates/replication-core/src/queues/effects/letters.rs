@@ -11,7 +11,8 @@ use crate::{api::DeadLetterBatch, queues::chores::system_chunk};
 impl Effects {
     /// Hands letters over, up to the first that is being repaired.
     pub(super) async fn bury(&mut self, dead: DeadLetters) {
-        if let Some(next) = self.stalled_letters.get_mut(&dead.queue) {
+        let tells_of_parked = dead.messages.is_empty();
+        if !tells_of_parked && let Some(next) = self.stalled_letters.get_mut(&dead.queue) {
             // After a move, earlier letters come again.
             *next = dead.messages.first().map_or(*next, |first| first.number.min(*next));
             return;
@@ -31,7 +32,7 @@ impl Effects {
         if let Some(batcher) = self.batcher.as_ref().filter(|_| !lost.is_empty()) {
             batcher.push_in_term(self.term, system_chunk(vec![Command::RetryDead { queue: dead.queue, ranges: lost }]));
         }
-        if !letters.is_empty() {
+        if !letters.is_empty() || tells_of_parked {
             let batch = DeadLetterBatch { queue: dead.queue, letters, term: self.term, in_flight: dead.in_flight };
             self.sessions.dead_letters(self.group, batch);
         }

@@ -69,6 +69,17 @@ impl<M: Machine> Group<M> {
         self.unanswered_for().is_some_and(|unanswered| self.overdue(unanswered).is_none())
     }
 
+    /// Returns the leader, if this replica has heard it within that time, or is the leader and has been heard by a majority.
+    pub fn leader_within(&self, time: Duration) -> Option<types::NodeId> {
+        match self.unanswered_for() {
+            Some(unanswered) => (unanswered < time).then_some(self.node),
+            None => {
+                let contact = self.contact().filter(|contact| contact.at.elapsed() < time)?;
+                Some(types::NodeId(contact.leader.leader_id.node_id))
+            }
+        }
+    }
+
     /// Returns the age of the last request that a majority has answered; `None` unless this replica leads.
     fn unanswered_for(&self) -> Option<Duration> {
         if !self.raft.is_leader() {

@@ -13,8 +13,8 @@ use types::{Blob, GroupId, QueueId, Timestamp};
 
 use super::Error;
 
-/// The number of generations by which a promotion goes on. Each forced recovery of the old site after the round takes one.
-const PROMOTION_STEP: u64 = 8;
+/// The number of generations by which a restore goes on. Each forced recovery of the old cluster after the backup takes one.
+const RESTORE_STEP: u64 = 8;
 
 /// An archive whose shard groups are yet to be read.
 #[derive(Debug)]
@@ -83,18 +83,10 @@ impl<R: Read> Contents<R> {
         &self.without_body
     }
 
-    /// Returns whether the old cluster has given out numbers that the archive lacks, and that must not come again.
-    pub(super) fn begins_generation(&self) -> bool {
-        !self.manifest().left_out.is_empty() || self.manifest().origin.is_some()
-    }
-
-    /// Returns the generation of the restored cluster.
+    /// Returns the generation of the restored cluster. The old one has given out numbers that the archive lacks.
     pub(super) fn generation(&self) -> u64 {
-        let own = self.metadata.cluster().generation;
-        match &self.manifest().origin {
-            Some(origin) => own.max(origin.generation).saturating_add(PROMOTION_STEP),
-            None => own.saturating_add(self.begins_generation().into()),
-        }
+        let of_round = self.manifest().origin.as_ref().map_or(0, |origin| origin.generation);
+        self.metadata.cluster().generation.max(of_round).saturating_add(RESTORE_STEP)
     }
 
     /// Reads the rest of the archive. Only its success shows that the parts are whole.
@@ -173,13 +165,11 @@ impl<R: Read> Contents<R> {
             let commands = restart_commands(&self.metadata, group, self.generation(), now);
             queues.apply(commands, now);
         }
-        if is_round {
-            self.skip_offsets(group, &mut queues);
-        }
+        self.skip_offsets(group, &mut queues);
         Ok((queues, lacking))
     }
 
-    /// Moves the streams beyond the offsets that the old site gave out after the round (ADR 0080).
+    /// Moves the streams beyond the offsets that the old cluster gave out after the backup (ADR 0065).
     fn skip_offsets(&self, group: GroupId, queues: &mut OfflineMachine) {
         let mut commands = Vec::from_iter(queues.command_to_follow(Capability::PartialRestore.format()));
         // A stream that was just declared may not be in its group yet.

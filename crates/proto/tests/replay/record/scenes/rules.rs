@@ -37,7 +37,21 @@ pub(super) const SCENES: &[Scene] = &[
     (DataFormat::V4, "a slow commit", slow_commit),
     (DataFormat::V4, "many declined messages", many_declined),
     (DataFormat::V5, "delays while clocks disagree", doubted_delays),
+    (DataFormat::V6, "parked messages", parking),
 ];
+
+fn parking(g: &mut Group) {
+    let at_limit = QueueConfig { delivery_limit: Some(0), parks_at_limit: true, ..plain() };
+    g.run(ANN, [create(A, at_limit), attach(A, 1, 3), publish(A, 3)]);
+    g.run(ANN, [Command::Return { queue: A, number: 1, ranges: seqs(1, 3), failed: true }]);
+    let place = queue::Place::Parked(queue::ParkedPlace { key: 2, ..queue::ParkedPlace::FIRST });
+    g.run(BOB, [Command::Find { queue: A, from: queue::Place::Ready(0) }, Command::Take { queue: A, place }]);
+    g.run(BOB, [Command::CloseSession]);
+    let parking = QueueConfig { dead_letter: Some(queue::DeadLetterStrategy::Park), ..plain() };
+    g.run(LEADER, [limit(A, 3, parking.clone())]);
+    g.run(LEADER, [Command::ParkDead { queue: A, ranges: seqs(4, 5), cause: queue::ParkCause::Refused }]);
+    g.run(LEADER, [limit(A, 2, parking), Command::TryParked { queue: A }]);
+}
 
 fn doubted_delays(g: &mut Group) {
     let doubt = Command::DoubtClock { latest: types::Timestamp(g.now + 5000) };

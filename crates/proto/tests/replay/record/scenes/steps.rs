@@ -74,7 +74,7 @@ fn releasing(g: &mut Group) {
         g.wait(0);
     }
     let (stream, retention) = (QueueId(9), Retention { age_ms: None, bytes: None, segment_bytes: 1000 });
-    g.run(ANN, [Command::Stream(stream::Command::Create { stream, retention })]);
+    g.run(ANN, [Command::Stream(stream::Command::Create { stream, first_offset: 0, retention })]);
     fill(g, stream);
     g.run(ANN, [delete(stream)]);
     g.wait(0);

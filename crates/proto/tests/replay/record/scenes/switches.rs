@@ -22,7 +22,11 @@ pub(in crate::record) fn write_missing() {
     let restart =
         Restart { generation: 1, now: Timestamp(START), next_queue: C, queues: [A, B].into(), ..Restart::default() };
     for (name, format, command) in [
-        ("stream", DataFormat::V3, Command::Stream(stream::Command::Create { stream: C, retention: RETENTION })),
+        (
+            "stream",
+            DataFormat::V3,
+            Command::Stream(stream::Command::Create { stream: C, first_offset: 0, retention: RETENTION }),
+        ),
         ("move", DataFormat::V3, Command::Move(Move::Freeze { attempt: 1, queue: B })),
         ("claim", DataFormat::V3, keyed(A, 1, queue::KeyedCommand::Claim(claim("lamp")))),
         ("lease", DataFormat::V3, Command::Lease { queue: A, number: 1, ms: 500, evicts: false, holder: None }),
@@ -31,6 +35,11 @@ pub(in crate::record) fn write_missing() {
         ("commit", DataFormat::V4, TransactionStep::Commit(Changes { enqueue, ..Changes::default() }).into()),
         ("evict", DataFormat::V4, Command::Evict { queue: A }),
         ("forget-keys", DataFormat::V5, Command::ForgetKeys { queue: A }),
+        (
+            "floor",
+            DataFormat::V6,
+            Command::Stream(stream::Command::Create { stream: C, first_offset: 1 << 44, retention: RETENTION }),
+        ),
     ] {
         write_if_missing::<queue::Machine>(&format!("2-to-{format}-by-{name}"), || switch(format, command));
     }

@@ -78,6 +78,7 @@ fn manage(s: &mut Seeded) -> Proposal {
         0 => KeyedCommand::ScanMany { patterns: vec![pattern(s), pattern(s)], from },
         1 => KeyedCommand::DeleteRetained { pattern: pattern(s), from },
         2 => KeyedCommand::List { from, part: text(s.pick(&["", "mp"])), limit: 2 },
+        _ if s.since(DataFormat::V6, 2) => KeyedCommand::Keep { id: client_id(s) },
         _ => KeyedCommand::Disconnect { id: client_id(s), discards: s.one_in(2) },
     };
     s.by_anyone(keyed(STATE_QUEUE, 0, command))

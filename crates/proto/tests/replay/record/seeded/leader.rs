@@ -29,6 +29,11 @@ fn forward_letters(s: &mut Seeded) -> Proposal {
     match s.number(6) {
         0 => {}
         1 => commands.push(Command::RetryDead { queue: letters.queue, ranges }),
+        2 | 3 if s.group.is_from(DataFormat::V6) => {
+            let cause = s.pick(&queue::ParkCause::ALL);
+            commands.push(Command::ParkDead { queue: letters.queue, ranges, cause });
+            commands.extend(s.one_in(2).then_some(Command::TryParked { queue: letters.queue }));
+        }
         _ => commands.push(Command::SettleDead { queue: letters.queue, ranges }),
     }
     Some((LEADER, commands))

@@ -37,7 +37,11 @@ fn config(s: &mut Seeded) -> QueueConfig {
         max_length: s.rarely(3, &[0, 3, 8, 20]),
         max_length_bytes: s.rarely(6, &[150, 900]),
         overflow: s.pick(&[Overflow::DropHead, Overflow::RejectPublish, Overflow::RejectPublishDlx]),
-        dead_letter: s.rarely(2, &[DeadLetterStrategy::AtMostOnce, DeadLetterStrategy::AtLeastOnce]),
+        dead_letter: if s.since(DataFormat::V6, 3) {
+            Some(DeadLetterStrategy::Park)
+        } else {
+            s.rarely(2, &[DeadLetterStrategy::AtMostOnce, DeadLetterStrategy::AtLeastOnce])
+        },
         max_priority,
         is_priority_by_policy: max_priority.is_some() && s.since(DataFormat::V4, 2),
         single_active_consumer: s.one_in(5),
@@ -53,6 +57,7 @@ fn config(s: &mut Seeded) -> QueueConfig {
         grouping: s.since(DataFormat::V4, 3).then(|| Box::new(Grouping { key: text("group-id"), is_ordered, is_fair })),
         is_paused: s.since(DataFormat::V4, 15),
         is_quorum: s.since(DataFormat::V5, 2),
+        parks_at_limit: s.since(DataFormat::V6, 2),
     }
 }
 

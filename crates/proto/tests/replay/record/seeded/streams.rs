@@ -40,7 +40,7 @@ fn declare(s: &mut Seeded) -> Proposal {
     let streams = s.all(true);
     let command = match (streams.len() < 2, is_old_form(s)) {
         (true, true) => create(s.new_queue(), config),
-        (true, false) => Command::Stream(stream::Command::Create { stream: s.new_queue(), retention }),
+        (true, false) => Command::Stream(stream::Command::Create { stream: s.new_queue(), first_offset: 0, retention }),
         (false, true) => Command::ConfigureQueue { queue: s.pick(&streams), config },
         (false, false) => Command::Stream(stream::Command::Configure { stream: s.pick(&streams), retention }),
     };

@@ -9,7 +9,9 @@ use super::{Action, Proposal, Seeded, queues::messages};
 pub(super) const ACTIONS: &[Action] = &[(DataFormat::V4, 8, begin), (DataFormat::V4, 10, continue_prepared)];
 
 fn changes(s: &mut Seeded) -> Option<Changes> {
-    let enqueue = messages(s)?;
+    let mut enqueue = messages(s)?;
+    // MQTT has no transactions.
+    enqueue.runs.iter_mut().for_each(|run| run.options.is_qos0 = false);
     let kind = SettlementKind::from_number(s.pick(&[0, 0, 0, 1, 2, 3, 4, 5]))?;
     let settlement = s.held().map(|(queue, consumer, range)| Settlement { queue, consumer, kind, ranges: vec![range] });
     let required = s.rarely(2, &[enqueue.runs[0].queue]).into_iter().collect();

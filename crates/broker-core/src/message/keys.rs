@@ -10,18 +10,16 @@ use routing::Properties;
 use sha2::{Digest, Sha256};
 use types::{FieldTable, FieldValue, QueueId};
 
-use crate::{
-    Client,
-    message::{labels::bytes_of, route::Route},
-};
+use super::{labels::bytes_of, route::Route};
+use crate::services::deduplicating::DeduplicatingQueues;
 
 /// The headers in which frameworks count the retries of a message that they publish again. Each retry has its own key.
 const RETRY_COUNTERS: [&str; 6] =
     ["x-retry-count", "x-retries", "retries", "MT-Redelivery-Count", "NServiceBus.Retries", "attempts"];
 
-/// The queues of a session's last route that drop duplicates.
+/// The queues of the last route that drop duplicates.
 #[derive(Debug, Default)]
-pub(super) struct KeyFinder {
+pub(crate) struct KeyFinder {
     version: u64,
     route: Arc<Route>,
     queues: Vec<(QueueId, Arc<Deduplication>)>,
@@ -30,13 +28,13 @@ pub(super) struct KeyFinder {
 
 impl KeyFinder {
     /// Returns the queues for which a message has a key, by id.
-    pub(super) fn find(
+    pub(crate) fn find(
         &mut self,
-        client: &Client,
+        table: &DeduplicatingQueues,
+        user: &[u8],
         route: &Arc<Route>,
         message: View<'_>,
     ) -> &[(QueueId, DeduplicationKey)] {
-        let table = client.services.deduplicating();
         let version = table.version();
         if version != self.version || !Arc::ptr_eq(route, &self.route) {
             self.version = version;
@@ -48,11 +46,10 @@ impl KeyFinder {
         }
         self.keys.clear();
         let headers = message.headers().unwrap_or_default();
-        let user = client.user_name();
         for alike in self.queues.chunk_by(|(_, one), (_, next)| one == next) {
             let settings = &alike[0].1;
             let Some(value) = value_of(&settings.source, message, &headers) else { continue };
-            let key = hash(if settings.is_shared { b"" } else { user.as_bytes() }, &value, &headers);
+            let key = hash(if settings.is_shared { b"" } else { user }, &value, &headers);
             self.keys.extend(alike.iter().map(|(queue, _)| (*queue, key)));
         }
         &self.keys
