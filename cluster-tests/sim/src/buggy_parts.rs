@@ -167,6 +167,10 @@ impl Sessions for BuggySessions {
         self.0.some_sessions_lost(address, sessions);
     }
 
+    fn purged_late(&self, queue: QueueId, messages: u64) {
+        self.0.purged_late(queue, messages);
+    }
+
     fn messages_dropped(&self, queue: QueueId, reason: queue::DeathReason, count: u64) {
         self.0.messages_dropped(queue, reason, count);
     }

@@ -57,6 +57,12 @@ pub(crate) enum InjectedBug {
     EarlierClockCounts,
     /// A consumer's reserve stays when its client requeues messages.
     ReserveOvertakes,
+    /// A message is dropped at the default delivery limit.
+    DefaultLimitDrops,
+    /// A dead letter that cannot be delivered is dropped by default.
+    DefaultStrategyDrops,
+    /// A node that is cut off confirms messages by the bindings that it knows.
+    ConfirmWithoutLease,
 }
 
 impl InjectedBug {
@@ -76,6 +82,9 @@ impl InjectedBug {
             InjectedBug::ImpatientExpiry => &injected_bugs::IMPATIENT_EXPIRY,
             InjectedBug::EarlierClockCounts => &injected_bugs::EARLIER_CLOCK_COUNTS,
             InjectedBug::ReserveOvertakes => &injected_bugs::RESERVE_OVERTAKES,
+            InjectedBug::DefaultLimitDrops => &injected_bugs::DEFAULT_LIMIT_DROPS,
+            InjectedBug::DefaultStrategyDrops => &injected_bugs::DEFAULT_STRATEGY_DROPS,
+            InjectedBug::ConfirmWithoutLease => &injected_bugs::CONFIRM_WITHOUT_LEASE,
             _ => return,
         };
         switch.store(true, Ordering::Relaxed);
@@ -102,6 +111,9 @@ impl InjectedBug {
             InjectedBug::StaleRouteInCommit
             | InjectedBug::InterruptionCounts
             | InjectedBug::ImpatientExpiry
+            | InjectedBug::DefaultLimitDrops
+            | InjectedBug::DefaultStrategyDrops
+            | InjectedBug::ConfirmWithoutLease
             | InjectedBug::EarlierClockCounts => Invariant::DiscardsAreEarned,
             InjectedBug::ReserveOvertakes => Invariant::RequeuedComesFirst,
         }

@@ -2,6 +2,7 @@
 
 mod amqp091;
 mod amqp10;
+mod bindings;
 mod operator;
 mod publisher;
 mod stomp;
@@ -93,6 +94,7 @@ pub(super) fn start(plan: &SwarmPlan, at: usize, agent: impl Fn() -> Agent) {
     for queue in (at..plan.queues.len()).step_by(nodes) {
         spawn_local(worker::drain::<amqp091::Channel>(agent(), queue));
     }
+    bindings::start(&agent);
     let missing = settings::missing_keys();
     if !missing.is_empty() {
         agent()

@@ -81,6 +81,8 @@ pub(crate) struct Worker {
     pub(crate) requeues: f64,
     /// The share of its batches that it fails, discards, rolls back or takes with it.
     pub(crate) mishaps: f64,
+    /// Set if some messages make it fail or hang up each time that it gets them.
+    pub(crate) meets_poison: bool,
 }
 
 /// Something that an operator does.
@@ -213,6 +215,7 @@ impl Plan {
             pause_max: Duration::from_millis(pick(random, &[40, 40, 200, 600])),
             requeues: pick(random, &[0.0, 0.1, 0.3]),
             mishaps: pick(random, &[0.0, 0.0, 0.05, 0.2]),
+            meets_poison: self.seed % 8 == 1,
         }
     }
 
@@ -289,13 +292,22 @@ fn draw_queue(at: usize, targets: &[Option<usize>], palette: &Palette, random: &
             policies.for_each(|(_, policy)| policy.extend(keys.clone()));
         }
     }
-    // A letter that its cycle excludes from its only target would be retried for ever.
+    // At least once, a letter that its cycle excludes from its only target would be retried for ever.
     if queue.is_on_cycle {
         for settings in queue.policies.iter_mut().map(|(_, policy)| policy).chain([&mut queue.arguments]) {
-            settings.remove("dead-letter-strategy");
+            settings.retain(|key, value| *key != "dead-letter-strategy" || value != "at-least-once");
         }
     }
     queue
+}
+
+impl SwarmPlan {
+    /// Returns the number of a queue's dead letters that have yet to leave it. Parked ones stay only if they have no way on.
+    pub(crate) fn letters_to_forward(&self, name: &types::ShortStr, stats: &queue::QueueStats) -> u64 {
+        let queue = self.queues.iter().enumerate().find(|(at, _)| queue_name(*at).as_bytes() == name.as_bytes());
+        let may_stay = queue.is_some_and(|(_, queue)| queue.target.is_none() || queue.is_on_cycle);
+        stats.dead_letters.waiting - if may_stay { stats.dead_letters.parked } else { 0 }
+    }
 }
 
 impl SwarmQueue {

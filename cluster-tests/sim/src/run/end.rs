@@ -52,7 +52,8 @@ impl Run {
                 let stats = replication.queue_stats(queue.group, queue.id);
                 // The bank's ready messages stay for its audit.
                 let ready = stats.as_ref().filter(|_| !self.plan.has_bank).map_or(0, |stats| stats.ready);
-                let letters = stats.filter(|_| self.plan.swarm.is_some()).map_or(0, |stats| stats.dead_letters.waiting);
+                let swarm = self.plan.swarm.as_ref().zip(stats);
+                let letters = swarm.map_or(0, |(swarm, stats)| swarm.letters_to_forward(&queue.name, &stats));
                 let left = ready + letters + stats.map_or(0, |stats| stats.unacked + stats.delayed);
                 if left > 0 {
                     what.push(format!("{} has {left} messages in {}", name(at), queue.name));

@@ -21,11 +21,26 @@ impl Run {
         }
         let now = *ledger.quiet_since.get_or_insert(self.sim.elapsed());
         let judge = Judge { plan, ledger: &ledger, now };
-        let missing = judge.check_end().and_then(|()| self.check_counts(&judge)).err()?;
+        let missing = judge.check_end(self.parked(plan.queues.len())).and_then(|()| self.check_counts(&judge)).err()?;
         if self.sim.elapsed() >= now + MISSING_MAX {
             self.world.violation(missing.clone());
         }
         Some(missing)
+    }
+
+    /// Returns the number of messages that the queues have parked.
+    fn parked(&self, queues: usize) -> u64 {
+        let of_queue = |number: usize| {
+            (0..self.plan.nodes).filter_map(|at| self.world.running(at)).find_map(|node| {
+                let (group, id) = node
+                    .replication
+                    .read()
+                    .queue(b"/", queue_name(number).as_bytes())
+                    .map(|queue| (queue.group, queue.id))?;
+                node.replication.queue_stats(group, id)
+            })
+        };
+        (0..queues).filter_map(of_queue).map(|stats| stats.dead_letters.parked).sum()
     }
 
     /// Checks the counts of every replica of every queue.

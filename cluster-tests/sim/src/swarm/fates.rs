@@ -34,6 +34,8 @@ struct Stay<'a> {
     since: Duration,
     /// The number of queues in which it has died before.
     deaths: usize,
+    /// Set for a dead letter that waits in its last queue until this one takes it.
+    is_kept: bool,
 }
 
 impl Judge<'_> {
@@ -53,10 +55,18 @@ impl Judge<'_> {
         )))
     }
 
-    /// Checks that every confirmed message was acknowledged or has earned its end. All queues must be empty.
-    pub(crate) fn check_end(&self) -> Verdict {
+    /// Checks that every confirmed message was acknowledged or has earned its end, or can be one of the `parked` messages. The
+    /// queues must have no others.
+    pub(crate) fn check_end(&self, parked: u64) -> Verdict {
+        if let Some(id) = self.ledger.bound.confirmed.difference(&self.ledger.bound.delivered).next() {
+            return Err(Invariant::DiscardsAreEarned.broken(format_args!("{id} has missed a binding that was older")));
+        }
         let confirmed = self.ledger.messages.iter().enumerate().filter(|(_, message)| message.confirmed_at.is_some());
-        let mut lost = confirmed.filter(|(_, message)| !self.way(message).any(|stay| self.may_end(stay)));
+        let mut parked = 0..parked;
+        let mut lost = confirmed.filter(|(_, message)| {
+            let may_be_parked = self.way(message).any(|stay| self.may_stay_parked(stay));
+            !(self.way(message).any(|stay| self.may_end(stay)) || (may_be_parked && parked.next().is_some()))
+        });
         let Some((id, message)) = lost.next() else { return Ok(()) };
         Err(Invariant::DiscardsAreEarned.broken(format_args!(
             "{id} and {} more are gone by {:?}, for which no rule allows: {message:?}",
@@ -70,7 +80,7 @@ impl Judge<'_> {
         let messages = self.ledger.messages.iter();
         let acks: u64 = messages.clone().filter_map(|message| message.handled.get(&queue)).map(|one| one.acks).sum();
         let confirmed = messages.filter(|message| message.queue == queue && message.confirmed_at.is_some());
-        let kept = confirmed.map(|message| Stay { message, queue, since: message.sent_at, deaths: 0 });
+        let kept = confirmed.map(|message| Stay { message, queue, since: message.sent_at, deaths: 0, is_kept: false });
         let kept = kept.filter(|stay| !self.may_end_with_queue(*stay) && self.latest_expiry(*stay).is_none()).count();
         let is_whole = stats.published() == stats.settled + stats.held() + stats.unconsumed();
         if is_whole && stats.settled <= acks && stats.published() >= kept as u64 {
@@ -84,10 +94,11 @@ impl Judge<'_> {
 
     /// Returns the queues that a message can have reached: its own, and then those of its dead letter.
     fn way<'a>(&self, message: &'a Message) -> impl Iterator<Item = Stay<'a>> {
-        let first = Stay { message, queue: message.queue, since: message.sent_at, deaths: 0 };
+        let first = Stay { message, queue: message.queue, since: message.sent_at, deaths: 0, is_kept: false };
         let next = |stay: &Stay<'a>| {
             let queue = self.plan.queues[stay.queue].target?;
-            Some(Stay { queue, since: self.earliest_death(*stay)?, deaths: stay.deaths + 1, ..*stay })
+            let is_kept = !may_drop_letters(&self.plan.queues[stay.queue]);
+            Some(Stay { queue, since: self.earliest_death(*stay, true)?, deaths: stay.deaths + 1, is_kept, ..*stay })
         };
         std::iter::successors(Some(first), next).take(self.plan.queues.len())
     }
@@ -98,16 +109,24 @@ impl Judge<'_> {
         let is_duplicate = stay.deaths == 0
             && stay.message.shares_key
             && queue.values("message-deduplication").any(|value| value == "true");
-        let is_refused = stay.deaths > 0 && is_limited(queue) && queue.values("overflow").any(rejects);
-        let is_dropped = (queue.target.is_none() || queue.is_on_cycle) && self.earliest_death(stay).is_some();
+        let is_refused = stay.deaths > 0 && !stay.is_kept && is_limited(queue) && queue.values("overflow").any(rejects);
+        let is_dropped = (queue.target.is_none() && self.earliest_death(stay, false).is_some())
+            || (may_drop_letters(queue) && self.may_stay_parked(stay));
         stay.handled().acks > 0 || is_duplicate || is_refused || is_dropped || self.may_end_with_queue(stay)
     }
 
-    /// Returns the earliest time at which a rule lets the message die in this queue, if that has come.
-    fn earliest_death(&self, stay: Stay<'_>) -> Option<Duration> {
+    /// Returns whether the message can have died in this queue, and have no way on.
+    fn may_stay_parked(&self, stay: Stay<'_>) -> bool {
+        let queue = &self.plan.queues[stay.queue];
+        (queue.target.is_none() || queue.is_on_cycle) && self.earliest_death(stay, true).is_some()
+    }
+
+    /// Returns the earliest time at which a rule lets the message die in this queue, if that has come. The default delivery limit
+    /// is such a rule only `with_defaults`.
+    fn earliest_death(&self, stay: Stay<'_>, with_defaults: bool) -> Option<Duration> {
         let (queue, handled) = (&self.plan.queues[stay.queue], stay.handled());
         let is_quorum = queue.values("queue-type").any(|kind| kind == "quorum");
-        let default_limit = is_quorum.then_some(QUORUM_DELIVERY_LIMIT);
+        let default_limit = (is_quorum && with_defaults).then_some(QUORUM_DELIVERY_LIMIT);
         let limit = queue.least("delivery-limit").into_iter().chain(default_limit).min();
         if handled.discards > 0 || limit.is_some_and(|limit| handled.failures > limit) || self.may_overflow(stay) {
             return Some(stay.since);
@@ -131,9 +150,12 @@ impl Judge<'_> {
 
     /// Returns whether the queue can have been missing, or purged, deleted or expired with the message in it.
     fn may_end_with_queue(&self, stay: Stay<'_>) -> bool {
-        let Some(requests) = self.ledger.queues.get(&stay.queue) else { return true };
+        let Some(requests) = self.ledger.queues.get(&stay.queue) else { return !stay.is_kept };
         if requests.purges.iter().chain(&requests.deletions).any(|request| request.end >= stay.since) {
             return true;
+        }
+        if stay.is_kept && self.plan.queues[stay.queue].least("expires").is_none() {
+            return false;
         }
         let end = self.earliest_end(stay, requests);
         end <= self.now && self.latest_expiry(stay).is_none_or(|expiry| expiry >= end)
@@ -180,6 +202,12 @@ impl Stay<'_> {
     fn handled(&self) -> Handled {
         self.message.handled.get(&self.queue).copied().unwrap_or_default()
     }
+}
+
+/// Returns whether a user has said that the queue's dead letters may be dropped, or has bounded those that it parks.
+fn may_drop_letters(queue: &SwarmQueue) -> bool {
+    let is_bounded = is_limited(queue) && !queue.always("overflow", rejects);
+    is_bounded || queue.values("dead-letter-strategy").any(|strategy| strategy == "at-most-once")
 }
 
 fn is_limited(queue: &SwarmQueue) -> bool {

@@ -17,6 +17,16 @@ pub(crate) struct Ledger {
     pub(crate) is_set_up: bool,
     /// Since when the drained queues have been empty, and all nodes well.
     pub(crate) quiet_since: Option<Duration>,
+    pub(crate) bound: Bound,
+}
+
+/// The messages that were published by a binding after its `bind-ok`. They have ids of their own.
+#[derive(Debug, Default)]
+pub(crate) struct Bound {
+    /// The key of the latest binding.
+    pub(crate) key: Option<u64>,
+    pub(crate) confirmed: std::collections::BTreeSet<Id>,
+    pub(crate) delivered: std::collections::BTreeSet<Id>,
 }
 
 /// A message that a client has sent.

@@ -18,6 +18,8 @@ use crate::{
 
 /// The time for which a worker waits for more messages of a batch.
 const BATCH_WAIT: Duration = Duration::from_millis(30);
+/// One of so many messages is poison.
+const POISON: Id = 10;
 /// Parts of the errors for which no client is to blame.
 const BROKERS_ERRORS: [&str; 5] =
     ["rolled back", "was not answered", "considered this node down", "by the operator", "refused for user"];
@@ -55,6 +57,7 @@ pub(super) async fn drain<P: Peer>(mut agent: Agent, queue: usize) {
         pause_max: Duration::from_millis(1),
         requeues: 0.0,
         mishaps: 0.0,
+        meets_poison: false,
     };
     while agent.is_working() || !agent.world.swarm.lock().is_set_up {
         sleep(AGAIN).await;
@@ -96,7 +99,11 @@ impl<P: Peer> Shift<'_, P> {
             }
             sleep(self.agent.random.random_range(Duration::ZERO..self.habits.pause_max)).await;
             let random = &mut self.agent.random;
-            let mishap = random.random_bool(self.habits.mishaps).then(|| random.random_range(0..4));
+            let mishap = if self.habits.meets_poison && self.held.iter().any(|held| held.id.is_multiple_of(POISON)) {
+                Some(random.random_range(0..4).min(1))
+            } else {
+                random.random_bool(self.habits.mishaps).then(|| random.random_range(0..4))
+            };
             let usual = if random.random_bool(self.habits.requeues) { Settlement::Requeue } else { Settlement::Ack };
             match mishap {
                 _ if self.held.is_empty() => {}
