@@ -189,6 +189,17 @@ tests:
             exp_annotations: { summary: "A queue on a has consumers, but its oldest message has waited for over an hour." }
   - interval: 1m
     input_series:
+      - { series: 'quorate_messages_parked{job="quorate",instance="a"}', values: '3x5 0 1x20' }
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: QuorateMessagesParked
+      - eval_time: 20m
+        alertname: QuorateMessagesParked
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations: { summary: "Queues on a have parked messages. quorate ctl status lists the queues." }
+  - interval: 1m
+    input_series:
       - { series: 'quorate_replication_clock_off_ms{job="quorate",instance="a"}', values: '0 1500x10' }
     alert_rule_test:
       - eval_time: 0m

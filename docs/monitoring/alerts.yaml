@@ -78,6 +78,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "A queue on {{ $labels.instance }} has consumers, but its oldest message has waited for over an hour." }
+      - alert: QuorateMessagesParked
+        expr: quorate_messages_parked{job="quorate"} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "Queues on {{ $labels.instance }} have parked messages. quorate ctl status lists the queues." }
       - alert: QuorateClockOff
         expr: quorate_replication_clock_off_ms{job="quorate"} > 0
         for: 1m
