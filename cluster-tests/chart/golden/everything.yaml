@@ -1275,6 +1275,15 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: QuorateMessagesParked
+      annotations:
+        summary: >-
+          Queues on {{ $labels.pod }} have parked messages. quorate ctl status lists the
+          queues.
+      expr: quorate_messages_parked{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
+      for: 10m
+      labels:
+        severity: warning
     - alert: QuorateClockOff
       annotations:
         summary: The clock of {{ $labels.pod }} is more than a second off. Check NTP on its host.

@@ -4,7 +4,6 @@
 
 pub(crate) mod batch;
 pub(crate) mod guard;
-pub(crate) mod keys;
 pub(crate) mod labels;
 pub(crate) mod options;
 pub(crate) mod ranges;

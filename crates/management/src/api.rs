@@ -25,7 +25,7 @@ mod links;
 mod log_level;
 mod long_reads;
 mod may;
-mod messages;
+pub(crate) mod messages;
 mod moves;
 mod mqtt;
 mod nodes;

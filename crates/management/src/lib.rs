@@ -54,7 +54,7 @@ use types::FieldTable;
 pub use answers::PeerRequestHandler;
 #[expect(deprecated, reason = "released paths")]
 pub use answers::released::{Answers, Informed};
-pub use api::backup::RESTORE_MESSAGES_MAX;
+pub use api::{backup::RESTORE_MESSAGES_MAX, messages::AWAITS_REPLICAS};
 pub use app::SecureListener;
 pub use body_limits::RESTORE_BYTES_MAX;
 pub use clients::clients;

@@ -67,7 +67,7 @@ kinds! {
     SCRUB_OVERDUE: Warning, [ScrubOverdue], "Run quorate ctl disks scrub, and check storage.scrub_interval_hours.";
     BACKLOG_GROWS: Warning, [BacklogGrows], "Check the consumers of the largest queues.";
     QUEUE_STUCK: Warning, [QueueStuck], "quorate ctl queues show tells why its messages wait.";
-    MESSAGES_PARKED: Warning, [MessagesParked], "quorate ctl messages search --parked tells why. Mend the dead letter route, or return, move or delete them.";
+    MESSAGES_PARKED: Warning, [MessagesParked], "quorate ctl messages search --parked tells why. Mend their route, or move or delete them. Those of a queue can also be returned.";
     SESSION_IDLE: Warning, [], "If the device is gone, run quorate ctl mqtt discard. mqtt.session_expiry_s_max limits all sessions.";
     CLOCK_OFF: Warning, [ClockOff], "Check NTP on the node's host.";
     CERTIFICATE_EXPIRES: Error, [CertificateExpires], "Replace the certificate.";

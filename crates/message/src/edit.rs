@@ -10,6 +10,7 @@ use crate::{
     Format, View,
     amqp10::Value,
     encoded::{Encoded, HeadEdit},
+    mqtt,
     options::{self, DELAY_HEADER},
 };
 
@@ -56,7 +57,8 @@ impl Edits {
                 edit.set(DELAY_HEADER, Value::Long(delay?));
                 message.with_amqp10(|message| edit.apply_to_head(message))
             }
-            Format::Mqtt | Format::CompressedSubEntry | Format::Placeholder => None,
+            Format::Mqtt => mqtt::with_user_property(message.properties, DELAY_HEADER, delay?.to_string()),
+            Format::CompressedSubEntry | Format::Placeholder => None,
         }
     }
 }

@@ -91,6 +91,31 @@ impl Stored {
         Ok(())
     }
 
+    /// Removes the message's own time to live.
+    ///
+    /// # Errors
+    /// When the properties are damaged.
+    pub fn remove_expiration(&mut self) -> Result<(), RecordError> {
+        if self.view().options().is_ok_and(|options| options.ttl_ms.is_none()) {
+            return Ok(());
+        }
+        match self.format {
+            Format::Amqp091 => {
+                let mut edit = PropertiesEdit::new(&self.message.properties).map_err(|_| RecordError)?;
+                self.message.properties = edit.set_expiration(None).finish().map_err(|_| RecordError)?;
+            }
+            Format::Amqp10 => {
+                (self.message.properties, self.message.body) = HeadEdit::without_ttl().apply(self.encoded());
+            }
+            Format::Mqtt => {
+                let head = crate::mqtt::Head::decode(&self.message.properties).ok_or(RecordError)?;
+                self.message.properties = head.without_ttl().encode();
+            }
+            Format::CompressedSubEntry | Format::Placeholder => {}
+        }
+        Ok(())
+    }
+
     /// Renames `CC` to `x-original-cc`, so that the next broker does not route by it.
     ///
     /// # Errors

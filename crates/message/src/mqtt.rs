@@ -55,6 +55,11 @@ impl Head {
         out.into()
     }
 
+    pub(crate) fn without_ttl(self) -> Self {
+        let properties = self.properties.iter().filter(|(property, _)| *property != Property::MessageExpiry).collect();
+        Head { properties, received_at: None, ..self }
+    }
+
     /// Returns the message's time to live. Unit: milliseconds.
     pub(crate) fn ttl_ms(&self) -> Option<u64> {
         self.properties.number(Property::MessageExpiry).map(|s| u64::from(s) * 1000)
@@ -90,6 +95,17 @@ pub fn show_senders(view: origin::View, messages: &mut [Stamped], seal: Option<S
         message.properties = head.encode();
     }
     Ok(())
+}
+
+/// Returns the properties of a record with another value for a user property that it has.
+pub(crate) fn with_user_property(properties: &Bytes, name: &str, value: String) -> Option<Bytes> {
+    let (mut head, value) = (Head::decode(properties)?, Bytes::from(value));
+    let replace = |(property, old)| match old {
+        Value::Pair(there, _) if there == name => (property, Value::Pair(there, value.clone())),
+        other => (property, other),
+    };
+    head.properties = head.properties.iter().map(replace).collect();
+    Some(head.encode())
 }
 
 pub(crate) fn has_properties(head: &[u8]) -> bool {

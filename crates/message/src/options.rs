@@ -1,4 +1,4 @@
-//! Reads what a message asks of the broker: expiration, priority, delay, further routing keys, and the fields that the
+//! Reads what a message asks of the broker: expiration, priority, delivery time, further routing keys, and the fields that the
 //! broker checks.
 
 use amqp_codec::{properties::PropertiesView, table::RawValue};
@@ -21,7 +21,7 @@ const SECOND_FLAGS: u8 = 0x10;
 /// The header or annotation that asks exchanges of the type `x-delayed-message` for a delay.
 pub(crate) const DELAY_HEADER: &str = "x-delay";
 pub(crate) const DELIVERY_TIME_HEADER: &str = "x-opt-delivery-time";
-const HEADERS: [&[u8]; 5] = [b"CC", b"BCC", DELIVERY_TIME_HEADER.as_bytes(), DELAY_HEADER.as_bytes(), GROUP_HEADER];
+const HEADERS: [&[u8]; 4] = [b"CC", b"BCC", DELIVERY_TIME_HEADER.as_bytes(), GROUP_HEADER];
 pub(crate) const GROUP_HEADER: &[u8] = b"JMSXGroupID";
 
 /// The requests of a message to the broker. Most messages have none.
@@ -33,8 +33,6 @@ pub struct Options {
     pub priority: Option<u8>,
     /// The time before which no queue is to deliver it.
     pub delivery_time: Option<Timestamp>,
-    /// The time for which exchanges that delay are to keep it. Unit: milliseconds.
-    pub delay_ms: Option<u64>,
     /// Its routing keys beside the first: those in `CC`, then those in `BCC`.
     pub more_keys: Vec<Bytes>,
     /// It has the header `BCC`, which no consumer may see.
@@ -66,12 +64,11 @@ pub enum InvalidOptions {
 impl Options {
     pub(crate) fn of_amqp091(properties: &Bytes) -> Result<Self, InvalidOptions> {
         let Ok(view) = PropertiesView::new(properties) else { return Ok(Options::default()) };
-        let [cc, bcc, delivery_time, delay, group] = view.find_headers(&HEADERS).unwrap_or_default();
+        let [cc, bcc, delivery_time, group] = view.find_headers(&HEADERS).unwrap_or_default();
         let mut options = Options {
             ttl_ms: view.expiration().map(|expiration| expiration::parse(expiration.as_bytes())).transpose()?,
             priority: view.priority(),
             delivery_time: delivery_time.and_then(|time| delivery_time_of(&time.decode())),
-            delay_ms: delay.and_then(|delay| delay_ms(&delay.decode())),
             more_keys: Vec::new(),
             has_bcc: bcc.is_some(),
             has_group: group.is_some(),
@@ -98,14 +95,13 @@ impl Options {
         let [_durable, priority, ttl] = Section::items(sections.header).fields().ok()?;
         let [_message_id, user_id, _to, _subject, reply_to, _, _, _, _, _, group_id] =
             Section::items(sections.properties).fields().ok()?;
-        let [cc, delivery_time, delay] =
-            Section::items(sections.annotations).lookup([CC_ANNOTATION, DELIVERY_TIME_HEADER, DELAY_HEADER]).ok()?;
+        let [cc, delivery_time] =
+            Section::items(sections.annotations).lookup([CC_ANNOTATION, DELIVERY_TIME_HEADER]).ok()?;
         let keys = cc.and_then(Value::as_sequence).into_iter().flatten();
         Some(Options {
             ttl_ms: ttl.as_integer::<u32>().map(u64::from),
             priority: priority.as_integer().or_else(|| Format::Amqp10.default_priority()),
             delivery_time: delivery_time.and_then(annotated_time),
-            delay_ms: delay.and_then(|delay| delay_ms(&convert::scalar(message, delay)?)),
             more_keys: keys.filter_map(|key| message.short_str(key.ok()?)).map(|key| key.bytes()).collect(),
             has_bcc: false,
             has_group: group_id != Value::Null,

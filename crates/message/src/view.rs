@@ -123,11 +123,14 @@ impl<'a> View<'a> {
     }
 
     /// Returns how long exchanges that delay are to keep the message. Unit: milliseconds.
-    pub(crate) fn delay_ms(self) -> Option<u64> {
-        match self.format {
-            Format::Amqp091 => options::delay_ms(&self.header(DELAY_HEADER.as_bytes())?),
-            _ => self.options().ok()?.delay_ms,
-        }
+    pub fn delay_ms(self) -> Option<u64> {
+        let annotation = |message: Encoded<'_>| {
+            let [delay] = Section::items(message.sections().ok()?.annotations).lookup([DELAY_HEADER]).ok()?;
+            convert::scalar(message, delay?)
+        };
+        // An annotation comes before an application property, which cannot be negated.
+        let annotated = if self.format == Format::Amqp10 { self.with_amqp10(annotation) } else { None };
+        options::delay_ms(&annotated.or_else(|| self.header(DELAY_HEADER.as_bytes()))?)
     }
 
     /// Returns the filter value in the properties. A stream client's message has its value beside it instead.

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use broker_core::Broker;
 use capabilities::Capability;
-use replication::{Groups, Hold, Metadata, Replication};
+use replication::{Hold, Metadata, Replication};
 use telemetry::{Shutdown, task::TaskKind};
 use tokio::time::{Instant, sleep};
 
@@ -70,10 +70,12 @@ pub(crate) fn keep_sessions(config: &Config, broker: &Arc<Broker>, replication: 
             }
             let mut left = broker.sessions_of_a_day();
             while !left.is_empty() {
-                if replication.is_leader(types::GroupId::META) {
+                if replication.leader(types::GroupId::META) == Some(replication.node()) {
                     let mut failed = Vec::new();
                     for queue in left {
-                        failed.extend(broker.keep_session(queue).await.err().map(|_| queue));
+                        if !matches!(broker.keep_session(queue).await, Ok(true)) {
+                            failed.push(queue);
+                        }
                     }
                     left = failed;
                 }

@@ -352,7 +352,7 @@ pub enum CancelReason {
 pub struct DeadLetters {
     /// The queue in which the messages died.
     pub queue: QueueId,
-    /// The dead letters, by ascending number. A batch without any tells a new leader that the queue has parked messages.
+    /// The dead letters, by ascending number. A batch without any says that the queue has parked messages to try.
     pub messages: Vec<DeadLetter>,
     /// Set unless the queue's strategy is at-most-once: the numbers of these letters, and of all earlier ones that are neither
     /// settled nor put back, ascending.
@@ -387,11 +387,14 @@ pub enum ParkCause {
     Refused,
     /// Some target queues have taken it, and others have not.
     PartlyRefused,
+    /// Some target queues have taken it, and nobody knows which any more.
+    PartlyDelivered,
 }
 
 impl ParkCause {
     /// All causes, by their numbers.
-    pub const ALL: [Self; 4] = [Self::NoExchange, Self::Unroutable, Self::Refused, Self::PartlyRefused];
+    pub const ALL: [Self; 5] =
+        [Self::NoExchange, Self::Unroutable, Self::Refused, Self::PartlyRefused, Self::PartlyDelivered];
 
     /// Returns the number under which the cause is stored.
     pub fn number(self) -> u32 {
@@ -400,6 +403,7 @@ impl ParkCause {
             Self::Unroutable => 1,
             Self::Refused => 2,
             Self::PartlyRefused => 3,
+            Self::PartlyDelivered => 4,
         }
     }
 
@@ -420,6 +424,7 @@ impl ParkCause {
             Self::Unroutable => "unroutable",
             Self::Refused => "refused",
             Self::PartlyRefused => "partly_refused",
+            Self::PartlyDelivered => "partly_delivered",
         }
     }
 }

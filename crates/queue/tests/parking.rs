@@ -181,8 +181,15 @@ fn a_message_that_an_operator_takes_is_gone_or_parked_as_before() {
     assert_eq!(group.run(Command::Take { queue: QUEUE, place: Place::Parked(before[0]) }), Reply::Empty);
     restart(&mut group);
     group.run(settle(ConsumerKey::GET, 1, 1));
-    group.run(Command::CloseSession);
+    assert_eq!(group.act(Command::CloseSession).1.dead_letters.len(), 1, "it is tried again");
     assert_eq!((places(&mut group), group.ready(QUEUE), group.machine.live_messages()), (vec![before[1]], 0, 1));
+}
+
+#[test]
+fn a_purge_and_a_deletion_count_the_parked_messages() {
+    assert_eq!(with_parked(3).run(Command::Purge { queue: QUEUE }), Reply::Purged { messages: 3 });
+    let delete = Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false };
+    assert_eq!(with_parked(3).run(delete), Reply::Deleted { messages: 3 });
 }
 
 #[test]

@@ -302,10 +302,16 @@ fn draw_queue(at: usize, targets: &[Option<usize>], palette: &Palette, random: &
 }
 
 impl SwarmPlan {
+    /// Returns whether a queue's dead letters can be without a route for good. `require-origin` admits none here.
+    pub(crate) fn may_lack_way_on(&self, queue: &SwarmQueue) -> bool {
+        let is_closed = |target: usize| self.queues[target].values("require-origin").next().is_some();
+        queue.is_on_cycle || queue.target.is_none_or(is_closed)
+    }
+
     /// Returns the number of a queue's dead letters that have yet to leave it. Parked ones stay only if they have no way on.
     pub(crate) fn letters_to_forward(&self, name: &types::ShortStr, stats: &queue::QueueStats) -> u64 {
         let queue = self.queues.iter().enumerate().find(|(at, _)| queue_name(*at).as_bytes() == name.as_bytes());
-        let may_stay = queue.is_some_and(|(_, queue)| queue.target.is_none() || queue.is_on_cycle);
+        let may_stay = queue.is_some_and(|(_, queue)| self.may_lack_way_on(queue));
         stats.dead_letters.waiting - if may_stay { stats.dead_letters.parked } else { 0 }
     }
 }

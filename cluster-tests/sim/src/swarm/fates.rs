@@ -118,7 +118,7 @@ impl Judge<'_> {
     /// Returns whether the message can have died in this queue, and have no way on.
     fn may_stay_parked(&self, stay: Stay<'_>) -> bool {
         let queue = &self.plan.queues[stay.queue];
-        (queue.target.is_none() || queue.is_on_cycle) && self.earliest_death(stay, true).is_some()
+        self.plan.may_lack_way_on(queue) && self.earliest_death(stay, true).is_some()
     }
 
     /// Returns the earliest time at which a rule lets the message die in this queue, if that has come. The default delivery limit

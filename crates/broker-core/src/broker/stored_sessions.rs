@@ -20,18 +20,19 @@ impl Broker {
         machine.queues().filter(has_a_day).filter(|queue| client_id(queue).is_some()).map(|queue| queue.id).collect()
     }
 
-    /// Lets the session of such a queue last for ever, unless its client has asked for less than a day. It can be repeated.
+    /// Lets the session of such a queue last for ever, unless its client has asked for less than a day. It can be repeated,
+    /// and has to be if it returns false: the session still counts as connected to a node that has restarted.
     ///
     /// # Errors
     /// Before data format 6, or when no majority answers.
-    pub async fn keep_session(&self, queue: QueueId) -> Result<(), AdminError> {
+    pub async fn keep_session(&self, queue: QueueId) -> Result<bool, AdminError> {
         self.require(Capability::LastingSessions)?;
-        let Some(listed) = self.read_metadata().queue_by_id(queue).filter(has_a_day).cloned() else { return Ok(()) };
-        let Some(id) = client_id(&listed) else { return Ok(()) };
-        let session = self.client_session(&listed.vhost, &id).await?;
-        // A connected client has set its own expiry.
-        if !session.is_some_and(|session| session.node.is_none() && session.expiry_ms >= DAY_MS.into()) {
-            return Ok(());
+        let Some(listed) = self.read_metadata().queue_by_id(queue).filter(has_a_day).cloned() else { return Ok(true) };
+        let Some(id) = client_id(&listed) else { return Ok(true) };
+        match self.client_session(&listed.vhost, &id).await? {
+            Some(session) if session.node.is_some() => return Ok(false),
+            Some(session) if session.expiry_ms >= DAY_MS.into() => {}
+            _ => return Ok(true),
         }
         self.ask_state(&listed.vhost, KeyedCommand::Keep { id }).await?;
         // A consumer without credit, which is refused if the client has come back.
@@ -41,7 +42,7 @@ impl Broker {
             .await?;
         let mut arguments = listed.arguments;
         arguments.0.retain(|(name, _)| *name != EXPIRES);
-        self.change(metadata::Command::SetQueueArguments { queue, arguments }).await.map(drop)
+        self.change(metadata::Command::SetQueueArguments { queue, arguments }).await.map(|_| true)
     }
 }
 

@@ -29,11 +29,10 @@ use crate::{
     message::{
         batch::Batch,
         guard::Guard,
-        keys::KeyFinder,
         options,
         route::{Asks, Route},
     },
-    services::Backend,
+    services::{Backend, deduplicating::keys::KeyFinder},
     time_slice::TimeSlice,
 };
 
@@ -220,7 +219,8 @@ impl Worker {
         route: Arc<Route>,
         (way, letter): (&Way, &mut DeadLetter),
     ) -> Option<Finished> {
-        let is_due = matches!(way, Way::Due(_));
+        // A dead letter is still one when a delayed exchange has held it.
+        let is_due = matches!(way, Way::Due(_)) && !letter.stored.is_dead_letter;
         if route.parts.is_empty() && is_due {
             crate::metrics::unroutable_when_due();
             return self.pending.unwanted(id);

@@ -16,8 +16,8 @@ use super::{
     retry::{PAUSE_FIRST, PAUSE_MAX},
 };
 
-/// Each message that finds no route again puts off the next tries by this, so that a topology that changes all the time costs a
-/// small share of a core, however many messages are parked.
+/// Each message that finds no route again puts off the next tries by this, so that a topology that changes all the time, or a
+/// target that stays full, costs a small share of a core, however many messages are parked.
 const PAUSE_PER_MESSAGE: Duration = Duration::from_millis(1);
 
 #[derive(Debug)]
@@ -28,7 +28,7 @@ struct Queue {
     due: Option<Instant>,
     /// The time from a reason for more tries to those tries.
     pause: Duration,
-    /// A change of the topology brings no tries before this.
+    /// No tries begin before this.
     rested_at: Instant,
 }
 
@@ -57,7 +57,7 @@ impl ParkedQueues {
         }
     }
 
-    /// Notes a queue whose messages another leader has parked. The topology may have changed since.
+    /// Notes a queue whose messages another leader or an operator has parked. The topology may have changed since.
     pub(super) fn inherit(&mut self, now: Instant, source: Source) {
         self.entry(now, source);
         self.hasten(source.queue, now + PAUSE_FIRST);
@@ -76,7 +76,7 @@ impl ParkedQueues {
     pub(super) fn topology_changed(&mut self, now: Instant) {
         for id in std::mem::take(&mut self.idle) {
             match self.queues.get(&id).filter(|queue| queue.has_parked) {
-                Some(queue) => self.hasten(id, queue.rested_at.max(now + queue.pause)),
+                Some(queue) => self.hasten(id, now + queue.pause),
                 None => drop(self.queues.remove(&id)),
             }
         }
@@ -115,9 +115,11 @@ impl ParkedQueues {
     }
 
     fn hasten(&mut self, id: QueueId, due: Instant) {
-        let Some(queue) = self.queues.get_mut(&id).filter(|queue| queue.due.is_none_or(|old| due < old)) else {
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        let due = due.max(queue.rested_at);
+        if queue.due.is_some_and(|old| old <= due) {
             return;
-        };
+        }
         if let Some(old) = queue.due.replace(due) {
             self.due.remove(&(old, id));
         }
@@ -152,6 +154,7 @@ mod tests {
         let (mut parked, now) = (ParkedQueues::default(), Instant::now());
         (0..60_000).for_each(|_| parked.add(now, SOURCE, ParkCause::Unroutable, true));
         parked.topology_changed(now);
+        parked.add(now, SOURCE, ParkCause::Refused, true);
         assert_eq!(parked.next(), Some(now + Duration::from_secs(60)));
     }
 

@@ -47,7 +47,8 @@ struct Letter {
 
 impl Letter {
     fn is_partly_delivered(&self) -> bool {
-        !self.reached.is_empty() || self.letter.parked == Some(ParkCause::PartlyRefused)
+        !self.reached.is_empty()
+            || matches!(self.letter.parked, Some(ParkCause::PartlyRefused | ParkCause::PartlyDelivered))
     }
 }
 
@@ -208,7 +209,8 @@ impl Pending {
         let letter = self.letters.get(&id)?;
         let fate = match letter.source.strategy {
             _ if !letter.failed => Fate::Delivered,
-            DeadLetterStrategy::Park if letter.is_partly_delivered() => Fate::Parked(ParkCause::PartlyRefused),
+            DeadLetterStrategy::Park if !letter.reached.is_empty() => Fate::Parked(ParkCause::PartlyRefused),
+            DeadLetterStrategy::Park if letter.is_partly_delivered() => Fate::Parked(ParkCause::PartlyDelivered),
             _ if letter.is_untaken => Fate::Failed,
             DeadLetterStrategy::Park => Fate::Parked(cause),
             DeadLetterStrategy::AtLeastOnce => Fate::Failed,

@@ -43,7 +43,7 @@ impl<'a> Router<'a> {
         let cycle: Vec<QueueId> = queues.map(|queue| queue.id).filter(|queue| route.has(*queue)).collect();
         if !cycle.is_empty() {
             let (vhost, queue) = (&settings.vhost, &settings.queue);
-            debug!(%vhost, %queue, target_ids = ?cycle, "dropped a message because of a dead-letter cycle");
+            debug!(%vhost, %queue, target_ids = ?cycle, "left out the targets of a dead letter to which it would circle");
             Arc::make_mut(&mut route).parts.retain_mut(|part| part.retain(|queue| !cycle.contains(&queue)));
         }
         Some(route)
@@ -60,12 +60,14 @@ impl<'a> Router<'a> {
             more_keys: &more_keys,
             properties: &letter.stored.view(),
             random: rand::random(),
+            // No publisher is near any of them.
+            is_local: &|_| true,
             ..Message::with_key(key.as_bytes())
         };
         let (vhost, exchange) = (settings.vhost.as_bytes(), settings.way.exchange(letter).as_bytes());
         let outcome = self.table.route_part(vhost, exchange, &message, routes, ROUTING_STEPS)?;
         let RouteOutcome::Routed(routed) = outcome else { return Some(Arc::default()) };
-        let held = Route::held(routes, self.machine, vhost, !more_keys.is_empty());
+        let held = Route::held(routes, self.machine, vhost, false);
         let route = Arc::new(held.unwrap_or_else(|| Route::of(routes)));
         if let Some(known) = known.filter(|_| routed.cacheable) {
             known.insert(key.clone(), Arc::clone(&route));

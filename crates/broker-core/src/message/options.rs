@@ -14,8 +14,6 @@ pub(crate) struct MessageOptions {
     options: EnqueueOptions,
     /// Its routing keys beside the first: those in `CC`, then those in `BCC`.
     pub(crate) more_keys: Vec<Bytes>,
-    /// How long exchanges that delay are to delay it. Unit: milliseconds.
-    delay_ms: Option<u64>,
     /// Who sent it, as it says; the session checks that.
     pub(crate) user_id: Option<ShortStr>,
     /// Set if it has a `JMSXGroupID`.
@@ -33,8 +31,8 @@ impl MessageOptions {
             edits.reply_to = Some(name.clone());
         }
         let options = for_queues(&asked);
-        let Options { more_keys, delay_ms, user_id, has_group, .. } = asked;
-        Ok(MessageOptions { options, more_keys, delay_ms, user_id, has_group, edits })
+        let Options { more_keys, user_id, has_group, .. } = asked;
+        Ok(MessageOptions { options, more_keys, user_id, has_group, edits })
     }
 
     /// Returns how long the message says that it lives. Unit: milliseconds.
@@ -44,7 +42,7 @@ impl MessageOptions {
 
     /// Returns what the message asks of its queues, and what is stored in place of the properties that came.
     pub(crate) fn finish(mut self, message: View<'_>, route: &Route) -> (Asks, Option<Bytes>) {
-        self.edits.passed_delay_ms = self.delay_ms.filter(|_| route.is_delayed());
+        self.edits.passed_delay_ms = if route.is_delayed() { message.delay_ms() } else { None };
         self.edits.strips_bcc &= !route.is_only_held;
         (Asks { options: self.options, delay: delay(self.edits.passed_delay_ms) }, self.edits.apply(message))
     }

@@ -67,10 +67,10 @@ impl Route {
     }
 
     /// Makes a route that ends in the holding queues of the exchanges that delay the message; `None` if one has none. That is
-    /// also so if a message with more keys goes to other queues at once: those must not get the `BCC` that its routing needs.
-    pub(crate) fn held(routes: &Routes, machine: &Machine, vhost: &[u8], has_more_keys: bool) -> Option<Self> {
+    /// also so if a message with `BCC` goes to other queues at once: those must not get that header, which its routing needs.
+    pub(crate) fn held(routes: &Routes, machine: &Machine, vhost: &[u8], has_bcc: bool) -> Option<Self> {
         let at_once = routes.histories().iter().filter(|(_, is_delayed)| !is_delayed);
-        if routes.delaying().is_empty() || (has_more_keys && routes.queues().len() + at_once.clone().count() > 0) {
+        if routes.delaying().is_empty() || (has_bcc && routes.queues().len() + at_once.clone().count() > 0) {
             return None;
         }
         let mut route = Route { is_routed: true, ..Route::default() };

@@ -1,5 +1,7 @@
 //! The queues that drop duplicates. While there are none, a publish costs one look at a number.
 
+pub(crate) mod keys;
+
 use std::{
     collections::BTreeMap,
     sync::{

@@ -37,7 +37,7 @@ pub(crate) struct Publishing {
     /// What the open transaction has gathered.
     pub(crate) transaction: Option<Box<Transaction>>,
     /// `None` until any queue drops duplicates.
-    keys: Option<Box<crate::message::keys::KeyFinder>>,
+    keys: Option<Box<crate::services::deduplicating::keys::KeyFinder>>,
     /// Messages whose queue was not there, by the operation that finds out what became of it.
     pub(crate) missing_queues: BTreeMap<u64, MissingQueue>,
 }

@@ -31,7 +31,7 @@ async fn start(format: DataFormat) -> (Arc<Fake>, Client) {
     let mut client = Client::connect(&broker).await;
     let arguments = FieldTable(vec![(short("x-delayed-type"), text("direct"))]);
     let (exchange, type_) = (short("later"), short("x-delayed-message"));
-    client.send(1, exchange::Declare { exchange, type_, arguments, ..exchange::Declare::default() });
+    client.send(1, exchange::Declare { exchange, type_, arguments, auto_delete: true, ..exchange::Declare::default() });
     client.expect::<exchange::DeclareOk>().await;
     (fake, client)
 }
@@ -78,6 +78,31 @@ async fn a_message_without_a_queue_is_returned_if_it_is_mandatory_and_else_dropp
     fake.pass_ms(1000);
     let one = vec![types::SeqRange::one(1)];
     assert!(matches!(&told(&fake).await[..], [::queue::Command::SettleDead { ranges, .. }] if *ranges == one));
+}
+
+#[tokio::test]
+async fn a_message_outlasts_the_last_binding_of_an_auto_delete_exchange() {
+    let (fake, mut client) = start(DataFormat::LATEST).await;
+    subscribe(&mut client, "q", vec![]).await;
+    client.publish_with("later", "q", false, &delayed(vec![]), "m");
+    client.send(1, queue::Delete { queue: short("q"), ..Default::default() });
+    client.expect::<queue::DeleteOk>().await;
+    subscribe(&mut client, "q", vec![]).await;
+    fake.pass_ms(1000);
+    client.consume("q", "c").await;
+    assert_eq!(client.expect_delivery().await.1, "m");
+}
+
+#[tokio::test]
+async fn a_dead_letter_without_a_queue_is_parked_when_it_is_due() {
+    let (fake, mut client) = start(DataFormat::LATEST).await;
+    let arguments = vec![("x-message-ttl", FieldValue::I32(0)), ("x-dead-letter-exchange", text("later"))];
+    declare_with(&mut client, "source", arguments).await;
+    client.publish_with("", "source", false, &delayed(vec![]), "m");
+    client.work();
+    told(&fake).await;
+    fake.pass_ms(1000);
+    assert!(matches!(told(&fake).await[..], [::queue::Command::ParkDead { .. }]));
 }
 
 #[tokio::test]

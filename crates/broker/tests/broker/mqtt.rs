@@ -149,7 +149,7 @@ async fn the_keep_alive_is_limited_only_where_connack_can_announce_it() {
 }
 
 #[tokio::test]
-async fn pings_and_acknowledgements_get_past_a_blocked_publish() {
+async fn a_ping_passes_a_blocked_publish_and_an_acknowledgement_takes_it_along() {
     let (_fake, broker, mut peer) = subscribed(Version::V311).await;
     let answers = peer.ask(&Packet::Publish(message(Qos::ExactlyOnce, "m"))).await;
     let id = answers
@@ -163,10 +163,7 @@ async fn pings_and_acknowledgements_get_past_a_blocked_publish() {
     assert_eq!(peer.ask(&Packet::Publish(retained)).await, []);
     assert!(peer.server.wants_input());
     assert_eq!(peer.ask(&Packet::PingReq).await, [Packet::PingResp]);
-    assert_eq!(peer.ask(&ack(AckKind::PubRec, id)).await, [ack(AckKind::PubRel, id)]);
-
-    broker.set_alarm(None);
-    assert_eq!(peer.take().await, [ack(AckKind::PubAck, 2)]);
+    assert_eq!(peer.ask(&ack(AckKind::PubRec, id)).await, [ack(AckKind::PubRel, id), ack(AckKind::PubAck, 2)]);
 }
 
 #[tokio::test]
@@ -233,7 +230,7 @@ async fn a_session_that_was_stored_with_the_old_default_expiry_is_kept() {
         peer.hang_up().await;
         drop(peer);
         for queue in broker.sessions_of_a_day() {
-            broker.keep_session(queue).await.unwrap();
+            assert!(broker.keep_session(queue).await.unwrap());
             // The fake does not pass changed settings on to its groups.
             let group = broker.read_metadata().queue_by_id(queue).unwrap().group;
             let config = replication::queue_config(&broker.read_metadata(), queue);

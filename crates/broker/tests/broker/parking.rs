@@ -106,6 +106,21 @@ async fn a_letter_stays_parked_if_nobody_knows_which_targets_have_it() {
     let mut client = Client::connect(&broker).await;
     let queue = fan_out(&fake, &mut client, &["other"]).await;
     tell(&broker, queue, 2, 2, Some(ParkCause::PartlyRefused));
-    assert_eq!(told(&fake).await, [parked(queue, 2, ParkCause::PartlyRefused)]);
+    assert_eq!(told(&fake).await, [parked(queue, 2, ParkCause::PartlyDelivered)]);
     assert_eq!(depth(&mut client, "other").await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_letter_that_its_target_passes_on_as_its_own_is_not_sent_again() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    let text = |text: &'static str| FieldValue::LongStr(text.into());
+    let overflow = ("x-overflow", text("reject-publish-dlx"));
+    let arguments = vec![("x-max-length", FieldValue::I32(0)), overflow, ("x-dead-letter-exchange", text("none"))];
+    declare_with(&mut client, "dead", arguments).await;
+    let queue = declare(&fake, "q", &[("x-dead-letter-exchange", "")]);
+    tell(&broker, queue, 1, 1, None);
+    let mut heard = told(&fake).await;
+    heard.retain(|command| command.queues().any(|id| id == queue));
+    assert_eq!(heard, [settled(queue, 1, 1)]);
 }

@@ -130,6 +130,9 @@ pub(super) fn routes() -> Routes {
         .destructive(change::CONDITIONS)
 }
 
+/// The global parameter that is set while a restored cluster has its data on one disk.
+pub const AWAITS_REPLICAS: &str = "restore-awaits-replicas";
+
 async fn publish(
     State(app): State<App>,
     caller: Caller,
@@ -139,6 +142,9 @@ async fn publish(
 ) -> Outcome {
     let exchange = named(name);
     caller.may(&app, Access::Write, Kind::Exchange, (&vhost, &exchange)).await?;
+    if app.broker.read_metadata().global_parameter(AWAITS_REPLICAS.as_bytes()).is_some() {
+        return Err(Failure::unavailable("the restored data is on one disk: start the other nodes, and publish again"));
+    }
     match app.broker.read_metadata().exchange(vhost.as_bytes(), exchange.as_bytes()) {
         None if !exchange.is_empty() => return Err(missing("exchange")),
         // With 401, tools would take it for a failed login.

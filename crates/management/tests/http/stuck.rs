@@ -144,6 +144,13 @@ async fn invalid_orders_change_nothing() {
 }
 
 #[tokio::test]
+async fn nothing_is_published_while_a_restore_awaits_replicas() {
+    let site = Site::start().await;
+    site.ok("PUT /api/global-parameters/restore-awaits-replicas", json!({"value": true})).await;
+    assert_eq!(call(&site.server, TO_DEFAULT, &message("dead", "m")).await.0, 503);
+}
+
+#[tokio::test]
 async fn nothing_moves_to_a_queue_in_which_it_would_expire_at_once() {
     let site = Site::start().await;
     declare(&site.server, "brief", json!({"x-message-ttl": 0})).await;

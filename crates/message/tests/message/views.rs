@@ -38,7 +38,6 @@ fn options_and_properties_are_read() {
         ttl_ms: Some(250),
         priority: Some(3),
         delivery_time: Some(Timestamp(7000)),
-        delay_ms: Some(500),
         more_keys: vec!["copy".into()],
         has_bcc: false,
         user_id: short("ann"),
@@ -90,6 +89,28 @@ fn a_passed_delay_and_an_offset_leave_the_body_alone() {
         let number = |name: &[u8]| stored.view().header(name).and_then(|value| value.as_i64());
         assert_eq!((number(b"x-delay"), number(b"x-stream-offset"), number(b"own")), (Some(-500), Some(2), Some(1)));
         assert_eq!(stored.message.body, body);
+    }
+}
+
+#[test]
+fn a_delay_in_an_application_property_or_a_user_property_passes_once() {
+    let application_properties = b"\0\x53\x74\xc1\x0c\x02\xa1\x07x-delay\x54\x32\0\x53\x75\xa0\0";
+    let properties = mqtt_codec::Properties(Bytes::from_static(b"\x26\0\x07x-delay\0\x0250"));
+    let head = message::mqtt::Head { properties, ..Default::default() }.encode();
+    for mut stored in [published(Format::Amqp10, b"", application_properties), published(Format::Mqtt, &head, b"")] {
+        assert_eq!([stored.take_delay_ms(), stored.take_delay_ms()], [Some(50), None], "{:?}", stored.format);
+    }
+}
+
+#[test]
+fn an_expiration_can_be_removed() {
+    let properties = mqtt_codec::Properties(Bytes::from_static(b"\x02\0\0\0\x05"));
+    let head = message::mqtt::Head { properties, ..Default::default() }.encode();
+    for mut stored in in_both_formats(&asking()).into_iter().chain([published(Format::Mqtt, &head, b"")]) {
+        let before = stored.view().options().unwrap();
+        stored.remove_expiration().unwrap();
+        assert!(before.ttl_ms.is_some());
+        assert_eq!(stored.view().options().unwrap(), Options { ttl_ms: None, ..before });
     }
 }
 

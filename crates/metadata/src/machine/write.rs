@@ -6,8 +6,8 @@ use types::{GroupId, QueueId, ShortStr};
 
 use super::{Creator, Machine, VhostState, bindings::Row, quotas::Creators};
 use crate::{
-    Binding, Destination, Event, Exchange, Home, Permissions, Queue, User, Vhost, binding::BindingKey, canonical,
-    compact,
+    Binding, Destination, Event, Exchange, ExchangeKind, Home, Permissions, Queue, User, Vhost, binding::BindingKey,
+    canonical, compact,
 };
 
 impl Machine {
@@ -310,9 +310,12 @@ impl VhostState {
         }
     }
 
-    /// Returns whether the exchange has to be deleted because no binding starts from it any more.
+    /// Returns whether the exchange has to be deleted because no binding starts from it any more. One that holds delayed messages
+    /// stays, since its subscriber may be back before they are due.
     fn is_orphan(&self, exchange: &ShortStr) -> bool {
-        self.exchanges.get(exchange).is_some_and(|exchange| exchange.auto_delete)
+        let may_hold =
+            |exchange: &Exchange| exchange.kind == ExchangeKind::DelayedMessage && exchange.history.is_some();
+        self.exchanges.get(exchange).is_some_and(|exchange| exchange.auto_delete && !may_hold(exchange))
             && self.bindings.from(exchange).next().is_none()
     }
 

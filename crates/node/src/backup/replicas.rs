@@ -9,12 +9,15 @@ use types::{ShortStr, Timestamp};
 use crate::{config::Config, supervisor};
 
 /// A global parameter that a restore sets. All nodes wait while it is there, and the first that sees the replicas deletes it.
-const PARAMETER: ShortStr = ShortStr::from_static("restore-awaits-replicas");
+const PARAMETER: ShortStr = ShortStr::from_static(management::AWAITS_REPLICAS);
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// Notes in restored metadata whether clients have to wait, which they do if the settings name other nodes. Returns that.
 pub(super) fn record(metadata: &mut Machine, config: &Config, serves_alone: bool) -> bool {
-    let waits = !serves_alone && (config.cluster.nodes.len() > 1 || !config.cluster.seeds.is_empty());
+    let (nodes, seeds) = (&config.cluster.nodes, &config.cluster.seeds);
+    // A single node may be its own seed.
+    let is_other = |seed: &String| *seed != config.listen.peer && nodes.iter().all(|node| node.peer != *seed);
+    let waits = !serves_alone && (nodes.len() > 1 || seeds.iter().any(is_other));
     let command = if waits {
         Command::PutGlobalParameter(PutGlobalParameter { name: PARAMETER, value: "true".to_owned() })
     } else {

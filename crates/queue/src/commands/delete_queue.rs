@@ -28,7 +28,7 @@ pub(super) fn apply(
     if if_empty && (has_waiting || has_others) {
         return Reply::Refused(Refusal::NotEmpty);
     }
-    Reply::Deleted { messages: machine.remove_queue(id, out) }
+    Reply::Deleted { messages: queue.parked() + machine.remove_queue(id, out) }
 }
 
 /// Returns whether dead letters wait, or other sessions hold messages. The deleting one knows of its own.

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use capabilities::Capability;
+use types::QueueId;
+
 use super::{
     Scope,
     enqueue::{NotTaken, apply_run, slot_in_entry},
 };
 use crate::{
-    DeadLetterSource, Enqueue, EnqueueRun, Machine, Outcome, Reply, SlotRange,
+    DeadLetterSource, Enqueue, EnqueueRun, Machine, Outcome, Overflow, Reply, SlotRange,
     moves::{Row, for_each_table},
 };
 
@@ -52,6 +55,9 @@ fn apply_part(
         let mut not_taken = NotTaken::default();
         apply_run(machine, scope, enqueue, run, &mut not_taken, out);
         offered.push(SlotRange { first: run.first_slot, count: run.count });
+        if passes_on_refused(machine, run.queue) {
+            not_taken.rejected.clear();
+        }
         let failed = SlotRange::merged(not_taken.rejected).into_iter().chain(not_taken.missing);
         undelivered.extend(failed.map(|slots| (run.queue, slots)));
     }
@@ -61,6 +67,13 @@ fn apply_part(
         machine.sources.note(source.queue, number, has_failed(slot) || !was_offered(slot));
     }
     if undelivered.is_empty() { Reply::Done } else { Reply::Undelivered(undelivered) }
+}
+
+/// Returns whether a queue makes its own dead letters of those that it refuses. Each retry would then add a copy.
+fn passes_on_refused(machine: &Machine, queue: QueueId) -> bool {
+    let config = machine.queues.get(&queue).map(|queue| &queue.config);
+    config.is_some_and(|config| config.overflow == Overflow::RejectPublishDlx && config.dead_letter.is_some())
+        && machine.has(Capability::Parking)
 }
 
 /// Returns the command's runs with these slots cut out.

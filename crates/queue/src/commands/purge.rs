@@ -6,7 +6,7 @@ use crate::{Machine, Outcome, Refusal, Reply};
 
 pub(super) fn apply(machine: &mut Machine, queue: QueueId, out: &mut Outcome) -> Reply {
     machine.serve_first(queue, out);
-    match machine.with_queue(queue, out, |state, work| state.purge(work)) {
+    match machine.with_queue(queue, out, |state, work| state.parked() + state.purge(work)) {
         Some(messages) => Reply::Purged { messages },
         None => Reply::Refused(Refusal::NoSuchQueue),
     }

@@ -4,7 +4,7 @@ use types::{SeqRange, Timestamp};
 
 use super::{HeldDelay, Queue, Work};
 use crate::{
-    DeathReason, ParkCause, Reference,
+    DeadLetters, DeathReason, ParkCause, Reference,
     held::Taken,
     letters::{self, Letter, ParkedLetter},
     machine::NEVER,
@@ -73,8 +73,13 @@ impl Queue {
         })
     }
 
-    /// Parks a message again that an operator has given back.
-    pub(super) fn park_again(&mut self, message: &Taken, ParkedAs { key, died_at, reason, cause }: ParkedAs) {
+    /// Parks a message again that an operator has given back. It may have missed a try, so the leader's node hears of it.
+    pub(super) fn park_again(&mut self, message: &Taken, parked: ParkedAs, work: &mut Work<'_>) {
+        let ParkedAs { key, died_at, reason, cause } = parked;
+        let notice = DeadLetters { queue: work.id, messages: Vec::new(), in_flight: None };
+        if self.config.dead_letter.is_some() && work.dead_letters.last() != Some(&notice) {
+            work.dead_letters.push(notice);
+        }
         let counters = &mut self.counters;
         *match reason {
             DeathReason::Rejected => &mut counters.discarded,

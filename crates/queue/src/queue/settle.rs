@@ -102,7 +102,7 @@ impl Queue {
             self.counters.discarded += 1;
             bury(&mut self.letters, &self.config, &Portion::One(message), DeathReason::Rejected, work);
         } else if let Some(HeldDelay::Parked(parked)) = delay {
-            self.park_again(message, parked);
+            self.park_again(message, parked, work);
         } else if let Some(HeldDelay::Unfinished { due, is_new }) = delay {
             self.counters.returned += 1;
             self.lower_due(due);

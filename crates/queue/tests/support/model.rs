@@ -455,7 +455,7 @@ impl Model {
             if if_empty && !queue.is_empty_for(by) {
                 return Reply::Refused(Refusal::NotEmpty);
             }
-            Reply::Deleted { messages: queue.ready.len() as u64 }
+            Reply::Deleted { messages: (queue.ready.len() + queue.letters.all_parked().len()) as u64 }
         });
         if matches!(reply, Reply::Deleted { .. }) {
             self.remove(id, effects);

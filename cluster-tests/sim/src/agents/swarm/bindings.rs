@@ -2,7 +2,7 @@
 //!
 //! Each publisher also has a queue in its own node's memory, so that a node which is cut off has somewhere to put a message.
 
-use std::time::Duration;
+use std::{mem::ManuallyDrop, time::Duration};
 
 use amqp_codec::{
     BasicProperties,
@@ -67,11 +67,18 @@ async fn publish(agent: &Agent) -> Result<(), Gone> {
     if !agent.is_working() {
         return Ok(());
     }
-    let mut client = Client::connect(&agent.broker).await?;
+    // A killed process runs no destructor. This one would start a task, to delete the exclusive queue.
+    let mut client = ManuallyDrop::new(Client::connect(&agent.broker).await?);
+    let result = publish_by(agent, &mut client).await;
+    drop(ManuallyDrop::into_inner(client));
+    result
+}
+
+async fn publish_by(agent: &Agent, client: &mut Client) -> Result<(), Gone> {
     let own = format!("own-{}", agent.world.oracle.lock().number());
     let declare = queue::Declare { queue: short(&own), exclusive: true, ..queue::Declare::default() };
     client.call(declare, |method| matches!(method, Method::QueueDeclareOk(_))).await?;
-    bind_to(&mut client, &own, "#").await?;
+    bind_to(client, &own, "#").await?;
     client.select_confirms().await?;
     while agent.is_working() {
         sleep(PUBLISH_EVERY).await;

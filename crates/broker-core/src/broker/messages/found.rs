@@ -111,6 +111,12 @@ impl Broker {
         let mut held = holder.take_at(&places).await?;
         // The selector and the origin were checked on the records that were found. A consumer may have annotated one since.
         held.retain(|held| found.iter().any(|message| message.stored == held.stored));
+        // Like a dead letter, a parked message must not expire once more.
+        for Held { stored, .. } in &mut held {
+            if found.iter().any(|message| message.cursor.parked().is_some() && message.stored == *stored) {
+                stored.remove_expiration().map_err(|_| unrepaired())?;
+            }
+        }
         match action {
             Action::Delete => {
                 holder.settle(held.iter().map(|held| held.got.seq).collect(), Settlement::Ack).await?;

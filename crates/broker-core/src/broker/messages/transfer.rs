@@ -147,7 +147,7 @@ impl Holder {
                 options.ttl_ms = Some(own_ms - passed_ms);
             }
             let mut meta = stored.meta(&stamp);
-            // With its old history, a message that takes the same way again would be dropped as a dead-letter cycle.
+            // With its old history, a message that takes the same way again would count as a dead-letter cycle.
             if let Some(name) = &dies_in
                 && Origin::of(stored).is_some_and(|origin| origin.queue != *name)
             {

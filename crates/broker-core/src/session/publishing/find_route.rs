@@ -75,7 +75,17 @@ impl Publishing {
         if publish.view().may_have_options() {
             return self.with_options(shared, publish, cached, reply_name, pace);
         }
-        let route = if cached.is_some() { cached } else { self.find_route(shared, publish, &[], pace)? };
+        let route = match cached {
+            Some(route) => Some(route),
+            None => match self.find_route(shared, publish, &[], pace)? {
+                // The delay may be an application property, which is no option.
+                Some(route) if route.is_delayed() => {
+                    let options = MessageOptions::read(publish.view(), reply_name)?;
+                    return apply_options(shared, publish, route, options).map(Some);
+                }
+                route => route,
+            },
+        };
         let mut asks = Asks::default();
         asks.options.priority = publish.format.default_priority();
         Ok(route.map(|route| Routed { route, asks, properties: None }))
@@ -201,8 +211,9 @@ fn held(shared: &Shared, publish: &Publish, more_keys: &[Bytes]) -> Option<Route
     if shared.routes.delaying().is_empty() || (publish.mandatory && shared.routes.is_empty()) {
         return None;
     }
+    let has_bcc = !more_keys.is_empty() && publish.view().options().is_ok_and(|options| options.has_bcc);
     let machine = shared.client.services.metadata().read();
-    Route::held(&shared.routes, &machine, shared.client.vhost.as_bytes(), !more_keys.is_empty())
+    Route::held(&shared.routes, &machine, shared.client.vhost.as_bytes(), has_bcc)
 }
 
 /// Checks the right and the memory for a long list of routing keys, which takes up to 32 times its size when it is read.

@@ -639,9 +639,10 @@ impl Queue {
         let count = (self.ready.len() + self.withheld.len() + parked) as u64;
         self.ready.clear();
         self.withheld.clear();
+        let parked_letters = self.letters.all_parked().len() as u64;
         self.letters.clear();
         self.purged += count;
-        count
+        count + parked_letters
     }
 
     /// Whether a session may delete it with `if-empty`.

@@ -10,8 +10,8 @@ use routing::Properties;
 use sha2::{Digest, Sha256};
 use types::{FieldTable, FieldValue, QueueId};
 
-use super::{labels::bytes_of, route::Route};
-use crate::services::deduplicating::DeduplicatingQueues;
+use super::DeduplicatingQueues;
+use crate::message::{labels::bytes_of, route::Route};
 
 /// The headers in which frameworks count the retries of a message that they publish again. Each retry has its own key.
 const RETRY_COUNTERS: [&str; 6] =
