@@ -186,8 +186,13 @@ def test_one_queue_is_restored_once_however_often_the_command_runs(near, tmp_pat
 
     near.queue("ü/q", "x", "key")
     near.send("key", range(4500), "x", user_id="guest")
-    near.queue("later")
-    near.send("later", [1], headers={"x-opt-delivery-time": int(time.time() * 1000) + 900_000})
+    near.queue("later", queue_type="quorum", delayed_retry_type="all", delayed_retry_min=900_000)
+    near.send("later", [1])
+    # Unlike the retry of the first, this time is part of the message.
+    near.send("later", [2], headers={"x-opt-delivery-time": int(time.time() * 1000) + 900_000})
+    with near.channel() as channel:
+        channel.basic_reject(channel.basic_get("later")[0].delivery_tag)
+        assert channel.basic_get("later")[0] is None
     output(near.broker.ctl("backup", "create", tmp_path / "file"))
     for _ in range(2):
         with near.channel() as channel:
