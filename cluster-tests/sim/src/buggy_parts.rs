@@ -167,6 +167,10 @@ impl Sessions for BuggySessions {
         self.0.some_sessions_lost(address, sessions);
     }
 
+    fn has_metadata_lease(&self) -> bool {
+        self.0.has_metadata_lease()
+    }
+
     fn purged_late(&self, queue: QueueId, messages: u64) {
         self.0.purged_late(queue, messages);
     }

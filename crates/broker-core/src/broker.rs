@@ -245,6 +245,10 @@ impl Sessions for Broker {
         self.labellers.wake(&self.services, group, queue);
     }
 
+    fn has_metadata_lease(&self) -> bool {
+        self.services.attached().is_some_and(|backend| backend.metadata.has_lease())
+    }
+
     fn purged_late(&self, queue: QueueId, messages: u64) {
         let name_of = |queue: &metadata::Queue| (queue.vhost.clone(), queue.name.clone());
         let Some((vhost, name)) = self.read_metadata().queue_by_id(queue).map(name_of) else { return };

@@ -55,8 +55,8 @@ const fn level(number: u32) -> Requirement {
 
 table! {
     Requirement::Format(DataFormat::V6) => {
-        PatientDelays: "extending delays and consumer timeouts while clocks disagree",
-            "After a [wrong clock](disk-and-restart.md#a-wrong-clock) or an outage, a delayed message with a TTL can expire as soon as it is due";
+        PatientDelays: "extending delays and consumer timeouts while clocks disagree, and `x-expires` during a move",
+            "After a [wrong clock](disk-and-restart.md#a-wrong-clock) or an outage, a delayed message with a TTL can expire as soon as it is due, and a queue that was moving can expire early";
         RetryTimes: "retrying a message at a given time", "`x-opt-delivery-time` in a `modified` outcome has no effect";
         RoomForMoves: "stopping a move or restore of messages at a queue with `drop-head`", "A full one drops its oldest messages for them";
         Parking: "parking messages", "Dead letters that cannot be delivered, and messages at the default delivery limit, are dropped";

@@ -131,14 +131,16 @@ fn a_delayed_message_gets_its_whole_time_to_live_however_the_clock_jumps() {
 }
 
 #[test]
-fn a_delay_and_a_delayed_retry_begin_by_the_later_of_two_clocks() {
+fn a_delay_begins_by_the_later_of_two_clocks_and_a_retry_by_the_earlier() {
     let delayed_retry = Some(DelayedRetry { min_ms: 100, ..DelayedRetry::default() });
     let mut group = Group::with(QueueConfig { delayed_retry, ..QueueConfig::default() });
     group.publish(1);
     group.run(attach(1, prefetch(1)));
     group.batch(me(), vec![doubt(&group), Command::CloseSession, delayed(Delay::For(100))]);
-    group.wait(HOUR + 99);
-    assert_eq!(group.ready(QUEUE), 0);
+    group.wait(100);
+    assert_eq!(group.ready(QUEUE), 1);
+    group.wait(HOUR - 1);
+    assert_eq!(group.ready(QUEUE), 1);
     group.wait(1);
     assert_eq!(group.ready(QUEUE), 2);
 }

@@ -251,3 +251,12 @@ fn a_cancelled_consumer_cannot_settle_what_the_destination_has_taken_back() {
     to.run(Command::NodeDown { node: me().node, boot: 0, sessions_up_to: me().serial });
     assert_eq!(to.run(settle(1, 2, 2)), Reply::Refused(Refusal::NoSuchConsumer));
 }
+
+#[test]
+fn a_queue_does_not_expire_by_an_outage_in_the_middle_of_its_move() {
+    let mut group = Group::with(QueueConfig { expires_ms: Some(5000), ..QueueConfig::default() });
+    assert_eq!(step(&mut group, Move::Freeze { attempt: 1, queue: QUEUE }, 0), Reply::Done);
+    group.now += 60_000;
+    end(&mut group, 1, true);
+    assert_eq!((group.wait(4999).ended.len(), group.wait(1).ended.len()), (0, 1));
+}

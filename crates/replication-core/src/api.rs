@@ -284,6 +284,11 @@ pub trait Sessions: Send + Sync + 'static {
     /// Reports messages that died in a queue without a dead letter exchange, in a group that this node leads.
     fn messages_dropped(&self, _queue: QueueId, _reason: DeathReason, _count: u64) {}
 
+    /// Returns whether this node is known to have all changes of the metadata.
+    fn has_metadata_lease(&self) -> bool {
+        true
+    }
+
     /// Reports that a purge has taken effect after its session was told that no answer would come.
     fn purged_late(&self, _queue: QueueId, _messages: u64) {}
 

@@ -152,6 +152,10 @@ impl Session {
                 Ok(())
             }
             Step::Declare(queue) => declaring.declared(cx, endpoint, caller, queue, reply),
+            Step::Verify(queue, place) => {
+                declaring.create(cx, endpoint, caller, queue, place);
+                Ok(())
+            }
             Step::Replace(queue) => declaring.declare_again(cx, endpoint, caller, queue),
             Step::State(asked) => self.state_call_again(cx, caller, asked),
             Step::Retry(retry) => self.try_again(cx, caller, *retry),
@@ -230,6 +234,7 @@ impl Session {
             Step::Change { .. }
             | Step::Declare(_)
             | Step::State(_)
+            | Step::Verify(..)
             | Step::Replace(_)
             | Step::Retry(_)
             | Step::Reread(..)

@@ -178,12 +178,15 @@ impl Session {
         queues::check_claim(&mut shared.client, claim)?;
         let handover = queues::handover(&mut shared.client, claim)?;
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
-        // The queue's declarer may not have come that far.
-        let create = create_command(&shared.client.services.metadata().read(), place.queue);
+        // The queue's declarer may not have come that far. Stale metadata could bring back a deleted one.
+        let metadata = shared.client.services.metadata();
+        let create = metadata.has_lease().then(|| create_command(&metadata.read(), place.queue));
         let endpoint = &mut self.endpoint;
         endpoint.holds_in(place.group);
         let chunk = endpoint.chunk(shared, place.group);
-        chunk.push(create);
+        if let Some(create) = create {
+            chunk.push(create);
+        }
         chunk.push(Command::Attach { queue: place.queue, number: OWNER, options: ConsumerOptions::default() });
         let will = claim.will.as_ref().map(|will| {
             let (slot, size) = retained::write(&mut shared.client, chunk, &will.publish);

@@ -377,6 +377,26 @@ async fn the_default_exchange_needs_no_lease() {
     publisher.expect::<basic::Ack>().await;
 }
 
+#[tokio::test]
+async fn without_a_lease_a_declaration_does_not_bring_back_a_deleted_queue() {
+    let (fake, broker) = Fake::start();
+    let (mut deleter, mut declarer) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    deleter.declare("q").await;
+    let listed = || broker.read_metadata().queue(b"/", b"q").map(|queue| (queue.id, queue.group));
+    let (old, group) = listed().unwrap();
+    fake.hold_metadata();
+    DELETE(&mut deleter);
+    deleter.heard_so_far().await;
+    let forget = vec![::queue::Command::Forget { queues: vec![old] }];
+    broker.groups().submit(group, fake.log()[0].session, u64::MAX, forget, types::Blob::default());
+    fake.lose_lease();
+    declarer.send(1, declare("q"));
+    assert!(declarer.heard_so_far().await.is_empty());
+    fake.release_metadata();
+    declarer.expect::<queue::DeclareOk>().await;
+    assert!(listed().is_some_and(|(new, _)| new != old));
+}
+
 async fn gets_the_bindings_that_were_made_meanwhile(fall_behind: fn(&Fake)) {
     let (fake, broker) = Fake::start();
     let (mut binder, mut publisher) = (Client::connect(&broker).await, Client::connect(&broker).await);

@@ -3,13 +3,14 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
+use capabilities::Capability;
 use types::{MessageRef, QueueId, SessionId};
 
 use super::{Export, Tables};
 use crate::{
     Machine, Outcome, Reference, Refusal,
     commands::Scope,
-    frozen::{MOVE_AHEAD_MS_MAX, MOVE_BEHIND_MS_MAX},
+    frozen::{LATE_TICK_MS, MOVE_AHEAD_MS_MAX, MOVE_BEHIND_MS_MAX},
     live::{LiveCounts, Releaser},
     machine::NEVER,
 };
@@ -138,7 +139,12 @@ impl Machine {
         if let Some(queue) = queues.remove(&id) {
             queue.reissue_letters(id, self.format, &mut out.dead_letters);
             out.unlabelled.extend(queue.needs_labels().then_some(id));
-            self.restore_queue(id, Arc::unwrap_or_clone(queue));
+            let mut queue = Arc::unwrap_or_clone(queue);
+            // No client could use it meanwhile, and only active queues are given the time of an outage.
+            if self.has(Capability::PatientDelays) && time.plus_ms(LATE_TICK_MS) < self.time {
+                queue.allow_for_pause(time, self.time);
+            }
+            self.restore_queue(id, queue);
         }
     }
 

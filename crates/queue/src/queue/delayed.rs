@@ -176,7 +176,8 @@ pub(super) fn retry_at(
         return (due > work.now).then(|| due.min(message.expires_at).min(Timestamp(NEVER.0 - 1)));
     }
     let delay_ms = retry?.delay_ms(failed, message.delivery_count);
-    (delay_ms > 0).then(|| work.wait_start().plus_ms(delay_ms).min(message.expires_at))
+    // By the earlier of two clocks: an early retry does no harm, and a late one holds up its ordered group.
+    (delay_ms > 0).then(|| work.now.plus_ms(delay_ms).min(message.expires_at))
 }
 
 impl Queue {

@@ -63,9 +63,10 @@ impl Queue {
         }
     }
 
-    /// Leaves the time that a commit has taken out of the queue's expiry, so that its messages get as long as they would have.
-    pub(crate) fn allow_for_commit(&mut self, prepared_at: Timestamp, now: Timestamp) {
-        let taken_ms = now.0.saturating_sub(prepared_at.0);
+    /// Leaves the time that a commit or a move has taken out of the queue's expiry, so that its messages get as long as they would
+    /// have.
+    pub(crate) fn allow_for_pause(&mut self, began_at: Timestamp, now: Timestamp) {
+        let taken_ms = now.0.saturating_sub(began_at.0);
         self.used_at = self.used_at.plus_ms(taken_ms).min(now).max(self.used_at);
     }
 

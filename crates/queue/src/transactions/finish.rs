@@ -20,7 +20,7 @@ pub(super) fn apply(machine: &mut Machine, finish: &Finish, out: &mut Outcome) -
             && machine.config(queue).is_some_and(|config| config.expires_ms.is_some())
             && machine.has(Capability::PatientExpiry)
         {
-            machine.with_queue(queue, out, |state, work| state.allow_for_commit(prepared_at, work.now));
+            machine.with_queue(queue, out, |state, work| state.allow_for_pause(prepared_at, work.now));
         }
         let Some(part) = machine.parts.remove(&(queue, finish.id)) else { continue };
         let mut part = Arc::unwrap_or_clone(part);

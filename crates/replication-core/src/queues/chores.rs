@@ -31,6 +31,10 @@ pub fn first_session_serial(boot: u64) -> u64 {
     boot << SERIALS_PER_MS_BITS
 }
 
+fn creates(command: &Command) -> bool {
+    matches!(command, Command::CreateQueue { .. } | Command::Stream(stream::Command::Create { .. }))
+}
+
 impl Chores<ShardMachine> for Reconcile {
     async fn lead(supervisor: &mut Supervisor<ShardMachine, Self>) {
         supervisor.lead().await;
@@ -53,12 +57,14 @@ impl Supervisor<ShardMachine, Reconcile> {
         self.reconfigure(BTreeSet::clone).await;
         let mut resize = std::collections::BTreeMap::new();
         loop {
-            let round = {
+            let mut round = {
                 // In this order: who reads both takes metadata first.
                 let meta = self.meta.read();
                 let machine = self.group.machine.lock();
                 self.kept.round(self.group.id, &self.changes, &meta, machine.queues())
             };
+            // By stale metadata, a queue would come back that was deleted and forgotten. The next round finds the others again.
+            round.commands.retain(|command| !creates(command) || self.sessions.has_metadata_lease());
             self.push(&round.commands);
             resize.extend(round.resize);
             if !round.ended.is_empty() {

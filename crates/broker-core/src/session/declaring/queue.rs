@@ -186,6 +186,12 @@ impl Declaring {
                 self.answer_declare(cx, endpoint, caller, &declaring, (*messages, *consumers));
                 Ok(())
             }
+            // It may have been deleted and forgotten there. Made again, it would take messages that nobody can consume.
+            Reply::Refused(queue::Refusal::NoSuchQueue) if !cx.shared.client.services.metadata().has_lease() => {
+                self.operations.set(caller, Step::Verify(declaring, place));
+                cx.shared.client.await_metadata(endpoint.address(), caller.operation);
+                Ok(())
+            }
             Reply::Refused(queue::Refusal::NoSuchQueue) => {
                 self.create(cx, endpoint, caller, declaring, place);
                 Ok(())

@@ -40,6 +40,8 @@ pub(crate) enum Step {
     Create(DeclaringQueue, Place),
     /// Asks for a queue's depth.
     Inspect(DeclaringQueue, Place),
+    /// Waits for the metadata barrier, before a queue is made that its machine lacks.
+    Verify(DeclaringQueue, Place),
     /// Removes a queue from metadata that its machine has ended, to declare it anew.
     Replace(DeclaringQueue),
     /// Deletes a queue.
@@ -209,6 +211,7 @@ impl Step {
             Step::Declare(DeclaringQueue { name, .. })
             | Step::Create(DeclaringQueue { name, .. }, _)
             | Step::Inspect(DeclaringQueue { name, .. }, _)
+            | Step::Verify(DeclaringQueue { name, .. }, _)
             | Step::Replace(DeclaringQueue { name, .. }) => ("declaring", name),
             Step::Detach(_) => return "failed cancelling a consumer".to_owned(),
             Step::Retry(_) => return "failed looking up a resource".to_owned(),
@@ -250,6 +253,7 @@ impl Step {
             | Step::Declare(_)
             | Step::Create(..)
             | Step::State(_)
+            | Step::Verify(..)
             | Step::Replace(_)
             | Step::Retry(_)
             | Step::Commit
