@@ -323,7 +323,7 @@ impl Queue {
                 self.expired += 1;
                 self.bury(message, DeathReason::Expired, now);
             } else if let Some(delay) = self.retry_delay(failed, delivery_count) {
-                let due = (self.moment.lives_from + delay).min(message.expires_at);
+                let due = (now + delay).min(message.expires_at);
                 self.parked.push(Parked { due, message, new: None });
             } else {
                 if self.lets_others_pass() && !self.moment.is_node_loss {
