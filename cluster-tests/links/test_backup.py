@@ -212,6 +212,8 @@ def test_one_queue_is_restored_once_however_often_the_command_runs(near, tmp_pat
     assert "--ignore-delays" in error(restore("later"))
     output(restore("later", "--ignore-delays"))
     assert near.numbers("later", 1) == [1]
+    # Both originals, and the copy of the second.
+    until(lambda: near.broker.api("GET", f"queues/{near.name}/later").get("messages_delayed") == 3)
 
 
 @pytest.mark.parametrize(
