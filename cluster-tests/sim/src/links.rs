@@ -25,7 +25,9 @@ pub(crate) fn open(running: &Running) -> Arc<Links> {
     let environment = Environment { network: Some(Arc::new(SimulatedTcp)), is_single_threaded: true };
     let peers = Arc::new(running.replication.clone());
     let links = Links::with_environment(Arc::clone(&running.broker), peers, config, environment);
-    running.replication.serve_requests(RequestHandlers { links: Some(links.request_handler()), management: None });
+    running
+        .replication
+        .serve_requests(RequestHandlers { links: Some(links.request_handler()), ..RequestHandlers::default() });
     links
 }
 

@@ -83,9 +83,9 @@ impl<C: ProtocolConnection> WebSocket<C> {
     fn receive_request(&mut self, bytes: &mut BytesMut) {
         (self.response, self.phase) = match handshake::accept(bytes, self.binding, &self.clients.origins) {
             Ok(None) => return,
-            Ok(Some(Accepted { response, is_from_browser })) => {
-                if is_from_browser && self.binding.is_browser_remote {
-                    self.inner.client_mut().note_browser();
+            Ok(Some(Accepted { response, is_from_browser, is_proxied })) => {
+                if is_proxied || (is_from_browser && self.binding.is_browser_remote) {
+                    self.inner.client_mut().note_relayed();
                 }
                 (Some(response), Phase::Open)
             }

@@ -4,7 +4,19 @@ use std::net::IpAddr;
 
 use types::ShortStr;
 
-/// The names of users that may connect from loopback addresses only.
+/// The password of a new cluster's first user, which everybody knows.
+pub const DEFAULT_PASSWORD: &str = "guest";
+
+/// Headers by which a proxy says that it passes on a request, beside those that begin with `x-forwarded-`.
+const PROXY_HEADERS: [&str; 5] = ["forwarded", "via", "x-real-ip", "true-client-ip", "cf-connecting-ip"];
+
+/// Returns whether an HTTP header of this name, in lower case, shows that a proxy has passed on the request.
+pub fn is_proxy_header(name: &str) -> bool {
+    name.starts_with("x-forwarded-") || PROXY_HEADERS.contains(&name)
+}
+
+/// The names of users that may connect from loopback addresses only. Unless there are none, that also holds for every login
+/// with the [default password](DEFAULT_PASSWORD).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoopbackUsers(pub Vec<ShortStr>);
 
@@ -19,6 +31,16 @@ impl LoopbackUsers {
     /// Whether the user may connect from the address `peer`.
     pub fn allows(&self, user: &[u8], peer: IpAddr) -> bool {
         peer.to_canonical().is_loopback() || !self.0.iter().any(|name| name.as_bytes() == user)
+    }
+
+    /// Whether the password is one that works only from this machine.
+    pub fn has_password(&self, password: &[u8]) -> bool {
+        !self.0.is_empty() && password == DEFAULT_PASSWORD.as_bytes()
+    }
+
+    /// Whether the login works only from this machine.
+    pub fn has_login(&self, user: &[u8], password: &[u8]) -> bool {
+        self.has_password(password) || self.0.iter().any(|name| name.as_bytes() == user)
     }
 }
 

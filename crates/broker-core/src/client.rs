@@ -112,7 +112,7 @@ pub struct Client {
     /// The version of the permissions at which it may read every topic of MQTT.
     reads_all_at: Option<u64>,
     /// Set if a web page has opened the connection.
-    is_browser: bool,
+    is_relayed: bool,
     /// Its description of itself, encoded.
     client_properties: Bytes,
     /// Set once its refusal is in the log.
@@ -178,7 +178,7 @@ impl Client {
             connection_name: None,
             client_id: None,
             reads_all_at: None,
-            is_browser: false,
+            is_relayed: false,
             client_properties: Bytes::new(),
             is_refused: false,
             user: None,
@@ -217,9 +217,9 @@ impl Client {
         self.certified = Some(Box::new(Certified { digest, hosts }));
     }
 
-    /// Notes that a web page has opened the connection: it cannot log in as a user who is limited to loopback.
-    pub fn note_browser(&mut self) {
-        self.is_browser = true;
+    /// Notes that a web page or a proxy has opened the connection: it cannot use a login that is limited to loopback.
+    pub fn note_relayed(&mut self) {
+        self.is_relayed = true;
     }
 
     /// Notes the value of `{client_id}` in topic permissions. To be called before the login.

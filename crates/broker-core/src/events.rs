@@ -18,10 +18,10 @@ pub(crate) use self::{
     changes::{milliseconds, tell_alarm},
     fields::Fields,
 };
-use crate::services::{Services, announcer::Target};
-
-const VHOST: ShortStr = ShortStr::from_static("/");
-const EXCHANGE: ShortStr = ShortStr::from_static("amq.rabbitmq.event");
+use crate::{
+    names::{EVENT_EXCHANGE as EXCHANGE, EVENT_VHOST as VHOST},
+    services::{Services, announcer::Target},
+};
 
 /// What has to be remembered to tell one change from another.
 #[derive(Debug, Default)]

@@ -64,6 +64,7 @@ pub use config::Config;
 pub use failure::{Failure, FailureKind};
 pub use holdings::{Charge, Holding};
 pub use metadata::subscriptions;
+pub use names::events_refusal;
 pub use output::Output;
 pub use queue_use::{ALL_TOPICS, QueueUse, QueueUser};
 pub use replication::clock::now as wall_clock;
@@ -71,6 +72,7 @@ pub use secured::{ClientCertificate, Secured};
 pub use security::Security;
 pub use services::{
     attempts::{LoginCounts, LoginProtocol, LoginSource},
+    logins::envelope::OneTimeKey,
     logins::sharing::{LoginCursor, LoginSharingError},
     mailbox::Mailbox,
     pressure::MemoryUse,

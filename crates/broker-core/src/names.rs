@@ -1,5 +1,6 @@
 //! Names that the broker makes, and what it does to names that clients give.
 
+use auth::{Access, Kind};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use types::ShortStr;
@@ -34,6 +35,23 @@ pub(crate) fn of_temporary_topic(generated: &ShortStr) -> ShortStr {
 #[inline]
 pub(crate) fn is_temporary_topic(exchange: &ShortStr, key: &ShortStr) -> bool {
     routing::is_private_key(key.as_bytes()) && *exchange == "amq.topic"
+}
+
+/// The virtual host of the exchange that has the events of all tenants.
+pub(crate) const EVENT_VHOST: ShortStr = ShortStr::from_static("/");
+/// Its name.
+pub(crate) const EVENT_EXCHANGE: ShortStr = ShortStr::from_static("amq.rabbitmq.event");
+
+/// Returns whether this is that exchange.
+pub(crate) fn is_event_exchange(vhost: &ShortStr, exchange: &ShortStr) -> bool {
+    *exchange == EVENT_EXCHANGE && *vhost == EVENT_VHOST
+}
+
+/// Returns the refusal for a user without the tag `monitoring` or `administrator`, if a right is that to read events.
+pub fn events_refusal(vhost: &ShortStr, access: Access, kind: Kind, name: &ShortStr) -> Option<String> {
+    (access == Access::Read && kind == Kind::Exchange && is_event_exchange(vhost, name)).then(|| {
+        format!("exchange '{name}' has the events of all virtual hosts: reading it needs the user tag 'monitoring'")
+    })
 }
 
 #[cfg(test)]

@@ -63,6 +63,7 @@ table! {
         FairBlame: "counting a lost connection only against a consumer's oldest message", "It counts as a failed delivery of all that the consumer holds";
         RoutingWhenDue: "routing a delayed message when it is due", "An `x-delayed-message` exchange routes it at once, and it waits in its queues";
         LastingSessions: "lifting the default expiry of stored MQTT sessions", "One whose client has not connected since the upgrade ends after a day";
+        ClosedPeerPort: "closing the peer port of a cluster that ran without TLS", "Its nodes still accept [anybody there](../how-to/secure-a-cluster.md#upgrade-a-cluster-without-tls)";
         OffsetFloor: "starting new streams above the offsets from before a restore", "They start at 0";
     }
     Requirement::Format(DataFormat::V5) => {

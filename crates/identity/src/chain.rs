@@ -17,7 +17,7 @@ use crate::{
     keystone::Keystone,
     ldap::{Ldap, Shared},
     login::{Backend, Verify},
-    oauth2::{OAuth2, UiClients},
+    oauth2::OAuth2,
     rights::Rights,
     service::Service,
     settings::{Settings, Times},
@@ -41,7 +41,6 @@ pub struct Chain {
     issuers: Vec<String>,
     /// The OAuth 2.0 back ends, for single sign-on.
     token_backends: Vec<TokenBackend>,
-    ui_clients: UiClients,
 }
 
 impl Chain {
@@ -63,7 +62,7 @@ impl Chain {
             let (service, rights) = (service(&own.name), chain.rights(own.authorize_by.as_deref())?);
             chain.issuers.extend(own.issuers().map(|issuer| format!("'{}'", redacted(issuer))));
             chain.token_backends.push(own.for_sign_in(&client, times));
-            let verifier = OAuth2::new(own, &client, times, chain.ui_clients.clone()).map_err(of(&service))?;
+            let verifier = OAuth2::new(own, &client, times).map_err(of(&service))?;
             chain.add(verifier, service, rights, times)?;
         }
         for own in settings.keystone {
@@ -100,8 +99,7 @@ impl Chain {
                 named.ok_or_else(|| format!("{missing} named '{name}'"))?
             }
         };
-        self.ui_clients.add(&settings.oauth_client_id);
-        Provider::new(settings, backend, &self.token_backends, &self.ui_clients)
+        Provider::new(settings, backend, &self.token_backends)
             .map_err(|why| format!("sign-in for back end '{}': {why}", backend.name))
     }
 

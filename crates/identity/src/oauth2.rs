@@ -1,6 +1,6 @@
 //! Logins with a JSON Web Token as the password, as with RabbitMQ's OAuth 2.0 plugin. The user's name comes from the token.
 
-mod id_tokens;
+pub(crate) mod id_tokens;
 mod jwt;
 mod keys;
 pub(crate) mod scopes;
@@ -13,7 +13,6 @@ use origin::Authority;
 use serde::Deserialize;
 use serde_json::Value;
 
-pub(crate) use self::id_tokens::UiClients;
 use self::{
     jwt::{Algorithm, Jwt},
     keys::Keys,
@@ -77,7 +76,6 @@ pub(crate) struct OAuth2 {
     settings: Settings,
     client: Client,
     keys: Keys,
-    ui_clients: UiClients,
 }
 
 impl Settings {
@@ -109,17 +107,12 @@ impl Settings {
 }
 
 impl OAuth2 {
-    pub(crate) fn new(
-        settings: Settings,
-        client: &Client,
-        times: Times,
-        ui_clients: UiClients,
-    ) -> Result<Self, String> {
+    pub(crate) fn new(settings: Settings, client: &Client, times: Times) -> Result<Self, String> {
         settings.introspection.iter().try_for_each(|introspection| client.check(&introspection.url))?;
         if settings.signing_keys.keys().chain(settings.scope_aliases.keys()).any(|name| name.trim().is_empty()) {
             return Err("a name in signing_keys or scope_aliases is empty".to_owned());
         }
-        Ok(OAuth2 { keys: Keys::new(&settings, client, times)?, settings, client: client.clone(), ui_clients })
+        Ok(OAuth2 { keys: Keys::new(&settings, client, times)?, settings, client: client.clone() })
     }
 
     /// Returns the claims of a token that the issuer has made for this broker, and the time at which it expires.
@@ -142,10 +135,8 @@ impl OAuth2 {
         if *verify_aud != Some(false) {
             jwt.check_audience(resource_server_id)?;
         }
-        if self.settings.accept_id_tokens != Some(true) && self.ui_clients.have_id_token(&jwt.claims) {
-            return Err(refused(
-                "it is an ID token of the management UI's client: use the access token, or set accept_id_tokens",
-            ));
+        if self.settings.accept_id_tokens != Some(true) && id_tokens::is_id_token(&jwt.claims) {
+            return Err(refused("it is an ID token: use the access token, or set accept_id_tokens"));
         }
         Ok((jwt.claims, expires_s))
     }

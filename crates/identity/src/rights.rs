@@ -43,6 +43,11 @@ impl Identity {
         matches!(self.rights, Rights::Internal)
     }
 
+    /// Returns whether a service is asked about each right.
+    pub fn has_asked_rights(&self) -> bool {
+        matches!(self.rights, Rights::Asked(_))
+    }
+
     /// Answers at once for a client whose certificate names these hosts; `None`: [`Identity::find_out`] has to ask a service.
     pub fn allows(&self, vhost: &[u8], question: &Question, hosts: &[String]) -> Option<bool> {
         self.allows_as(vhost, question, hosts, Spelling::Literal)

@@ -21,7 +21,7 @@ use crate::{
     Error,
     cache::Cache,
     client::{Answer, Client, FORM, basic_login},
-    oauth2::UiClients,
+    oauth2::id_tokens,
     service::{Service, UserPermits},
     settings::Times,
 };
@@ -45,7 +45,6 @@ pub struct Provider {
     discovery: Arc<Discovery>,
     metadata: Arc<Cache<Arc<ProviderMetadata>>>,
     in_flight: Arc<Semaphore>,
-    ui_clients: UiClients,
     /// The audience that each back end requires, and whether it accepts ID tokens.
     audiences: Vec<(Option<String>, bool)>,
 }
@@ -82,7 +81,6 @@ impl Provider {
         mut settings: SignInSettings,
         backend: &TokenBackend,
         all: &[TokenBackend],
-        ui_clients: &UiClients,
     ) -> Result<Self, String> {
         settings.check()?;
         settings.name.clone_from(&backend.name);
@@ -93,7 +91,6 @@ impl Provider {
             client: backend.client.with_post_timeout(TOKEN_TIMEOUT),
             metadata: Cache::new(Arc::new(service), backend.times),
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
-            ui_clients: ui_clients.clone(),
             audiences: all.iter().map(|backend| (backend.audience.clone(), backend.accepts_id_tokens)).collect(),
         })
     }
@@ -169,7 +166,7 @@ impl Provider {
     fn would_log_in(&self, id_token: &str) -> bool {
         let Ok(claims) = insecure_decode_claims::<Value>(id_token) else { return false };
         let mut audiences = self.audiences.iter();
-        audiences.any(|(audience, accepts)| self.ui_clients.would_log_in(&claims, audience.as_deref(), *accepts))
+        audiences.any(|(audience, accepts)| id_tokens::would_log_in(&claims, audience.as_deref(), *accepts))
     }
 
     /// Revokes the refresh token in a browser's form (RFC 7009).

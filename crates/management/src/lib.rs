@@ -78,7 +78,7 @@ pub use statistics::Statistics;
 pub use view::{
     AlarmView, BoxFuture, ClientsOf, ClusterOrder, ClusterView, Control, EventsQuestion, GroupView, Health,
     LocalProcess, LocalReplicas, LoginsOf, LostMajorityView, NodeAccess, NodeView, OrderError, Peers, ProcessView,
-    ProductView, QueueView, ReplicaView, StatisticsQuestion, StoredQuestion, Topology,
+    ProductView, QueueView, ReplicaView, StatisticsQuestion, StoredQuestion, Topology, Trouble,
     question::{ClientSelection, ClientsAnswer, ClientsQuestion},
 };
 

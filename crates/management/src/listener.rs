@@ -4,6 +4,8 @@
 //! request of the same connection. At most half of the places are kept by connections that wait for one, so that clients
 //! that come and go find room.
 
+pub(crate) mod local;
+
 use std::{
     future::Future,
     io,

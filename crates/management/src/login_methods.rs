@@ -12,8 +12,10 @@ pub struct LoginMethods {
     pub hides_password_form: bool,
     /// The only users that may log in with a password; `None`: all users.
     pub password_users: Option<Vec<String>>,
-    /// Asks for the login of a monitoring user on the routes of metrics, except on the Prometheus port.
-    pub guards_metrics: bool,
+    /// Shows the names and addresses in metrics to everybody.
+    pub public_metrics: bool,
+    /// A bearer token that shows them, and opens nothing else. Empty: none.
+    pub metrics_token: String,
 }
 
 impl LoginMethods {
@@ -27,6 +29,10 @@ impl LoginMethods {
         !self.hides_password_form && self.password_users.as_ref().is_none_or(|users| !users.is_empty())
     }
 }
+
+/// Marks a request that may see the names and addresses in metrics.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SeesNames;
 
 /// Marks a request that has come through the Prometheus port.
 #[derive(Clone, Copy, Debug)]

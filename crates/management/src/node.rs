@@ -19,7 +19,7 @@ use metadata::{MemberState, Replicas};
 use queue::QueueStats;
 use replication::{
     ClusterError, CriticalGroup, LogFigures, LostMajority, Metadata, OwnState, ReplicaState, Replication,
-    ResourceLimits, Resources, StuckReplicas,
+    ResourceLimits, Resources, Secrets, Strangers, StuckReplicas,
 };
 use serde_json::Value;
 use types::{GroupId, NodeId, QueueId};
@@ -29,7 +29,7 @@ use crate::{
     view::{
         AlarmView, BoxFuture, ClusterOrder, ClusterView, Control, EventsQuestion, GroupView, Health, LocalProcess,
         LocalReplicas, LoginsOf, LostMajorityView, NodeView, OrderError, Peers, ProcessView, ProductView, QueueView,
-        ReplicaView, StatisticsQuestion, StoredQuestion, Topology,
+        ReplicaView, StatisticsQuestion, StoredQuestion, Topology, Trouble,
         question::{ClientsAnswer, ClientsQuestion},
     },
 };
@@ -50,6 +50,8 @@ pub struct Node {
     pub refresh_store_metrics: Box<dyn Fn() + Send + Sync>,
     /// Returns the format of the data directory.
     pub data_format: Box<dyn Fn() -> u32 + Send + Sync>,
+    /// Returns what is wrong with its files of certificates and secrets.
+    pub troubles: Box<dyn Fn() -> Vec<Trouble> + Send + Sync>,
 }
 
 /// The facts about the node's process that do not change while it runs.
@@ -65,7 +67,7 @@ pub struct Process {
     pub other_amqp_protocols: Vec<&'static str>,
     /// Set if the listeners of other protocols than AMQP also serve WebSocket, where the protocol has it.
     pub has_websocket: bool,
-    /// Set if the `clustering` listener accepts only TLS.
+    /// Set if the `clustering` listener accepts only its own CA's certificates.
     pub requires_peer_tls: bool,
     /// Why the data with which it has started may be outdated.
     pub outdated: Option<String>,
@@ -96,6 +98,12 @@ impl Node {
             machine.cluster().groups_of(Replicas::ONE).filter(|group| !machine.is_retired(*group)).count(),
         );
         (!lost.groups.is_empty()).then_some(lost)
+    }
+
+    /// Returns the members that are down because a handshake fails, each with the reason.
+    fn refusals(&self) -> impl Iterator<Item = (String, String)> {
+        let away = self.replication.cluster_status().nodes.into_iter().filter(|node| !node.live);
+        away.filter_map(|node| Some((node.name, self.replication.refusal(&node.address)?)))
     }
 
     /// Without whom some groups have no leader.
@@ -142,6 +150,12 @@ impl Health for Node {
         if !leaderless.is_empty() {
             reasons.push(format!("groups without a known leader: {}", leaderless.join(", ")));
             reasons.extend(self.waits_for());
+        }
+        if self.replication.claim().is_some_and(|claim| claim.stops_service) {
+            reasons.push("another cluster dials this node as its member: see `quorate ctl status`".to_owned());
+        }
+        if !reasons.is_empty() {
+            reasons.extend(self.refusals().map(|(node, reason)| format!("cannot connect to node {node}: {reason}")));
         }
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
@@ -285,6 +299,10 @@ impl LocalProcess for Node {
         // A node that is drained does not listen for AMQP.
         let is_serving = self.is_serving.load(Ordering::Relaxed);
         let is_open = |protocol: &str| is_serving || !protocol.starts_with("amqp");
+        let (mut troubles, strangers) = ((self.troubles)(), self.replication.secrets().map(Secrets::strangers));
+        troubles.extend(self.refusals().map(|(node, reason)| Trouble::Handshake { node, reason }));
+        troubles.extend((strangers == Some(Strangers::UntilSwitch)).then_some(Trouble::Open));
+        troubles.extend(self.replication.claim().map(Trouble::Claimed));
         ProcessView {
             pid: std::process::id(),
             uptime_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
@@ -297,7 +315,8 @@ impl LocalProcess for Node {
             listeners: listeners.iter().filter(|(protocol, _)| is_open(protocol)).copied().collect(),
             other_amqp_protocols: other_amqp_protocols.clone(),
             has_websocket: *has_websocket,
-            requires_peer_tls: self.process.requires_peer_tls,
+            requires_peer_tls: self.process.requires_peer_tls || strangers == Some(Strangers::Refused),
+            troubles,
         }
     }
 

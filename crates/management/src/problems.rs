@@ -71,6 +71,12 @@ kinds! {
     SESSION_IDLE: Warning, [], "If the device is gone, run quorate ctl mqtt discard. mqtt.session_expiry_s_max limits all sessions.";
     CLOCK_OFF: Warning, [ClockOff], "Check NTP on the node's host.";
     CERTIFICATE_EXPIRES: Error, [CertificateExpires], "Replace the certificate.";
+    CERTIFICATE_REFUSED: Error, [], "Install matching files before the node restarts. A new CA goes into the CA file first.";
+    SECRET_UNREADABLE: Error, [], "Put the secret back before the node restarts. quorate ctl cluster secret prints it.";
+    HANDSHAKE_FAILS: Error, [], "Compare the secret, certificates and peer_tls.mode of the two nodes.";
+    PEER_PORT_OPEN: Warning, [], "Upgrade all nodes, and run quorate ctl upgrade finish.";
+    SECOND_CLUSTER: Error, [], "To join the other cluster, stop this node, run quorate reset, and start it with cluster.seeds. Otherwise stop the other node, and restart this one.";
+    DIALLED_BY_OTHER_CLUSTER: Warning, [], "Stop that node, or remove this one from its cluster.";
     DEAD_LETTERS_LOST: Warning, [DeadLettersLost], "Check the bindings of the dead letter exchanges.";
     PUBLISHES_REFUSED: Warning, [PublishesRefused], "Check for full queues that reject publishes, and for a lost majority.";
     CONNECTIONS_MANY: Warning, [ConnectionsMany], "Add nodes, or raise the open file limit or listen.connections_max.";

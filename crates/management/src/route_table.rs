@@ -59,7 +59,7 @@ pub(crate) struct Rule {
     pub(crate) admits_missing_vhost: bool,
     /// Whether the names in the path are bytes rather than text, which decides how a malformed one is refused.
     pub(crate) has_binary_names: bool,
-    /// Set if `management.public_metrics` decides whether the route needs a login.
+    /// Set if the route has metrics, which are also opened by other means than a user's login.
     pub(crate) is_metrics: bool,
     pub(crate) body_bytes_max: usize,
     /// Set if the route deletes or overwrites something. It then refuses conditions that it does not read.

@@ -15,7 +15,10 @@ use crate::{
     app::App,
     outcome::{document, failure},
     prometheus::pages,
-    route_table::{Access::Everybody, Routes},
+    route_table::{
+        Access::{Everybody, Monitoring},
+        Routes,
+    },
     rules, site,
 };
 
@@ -37,21 +40,21 @@ pub(crate) fn all() -> Routes {
         .at("/healthz/live")
         .get(Everybody, "Liveness probe; an alias of `/health/live`", live)
         .at("/metrics")
-        .get(Everybody, "Shows the node's metrics in the Prometheus text format", pages::metrics)
+        .get(Everybody, "Shows the node's metrics in the Prometheus text format; without a login, those that name no tenant", pages::metrics)
         .at("/metrics/per-object")
-        .get(Everybody, "Shows metrics for each queue, exchange, connection and channel", pages::per_object)
+        .get(Monitoring, "Shows metrics for each queue, exchange, connection and channel", pages::per_object)
         .at("/metrics/detailed")
         .get(
-            Everybody,
+            Monitoring,
             "Shows the metric families given by `family`, filtered by `vhost` (both repeatable) and by the regular expression `queue`",
             pages::detailed,
         )
         .at("/metrics/memory-breakdown")
         .get(Everybody, "Shows the node's memory use by category", pages::memory_breakdown)
         .at("/quorate/v1/cluster")
-        .get(Everybody, "Shows the nodes, the Raft groups, and any pending membership or placement change", cluster)
+        .get(Monitoring, "Shows the nodes, the Raft groups, and any pending membership or placement change", cluster)
         .at("/quorate/v1/queues/{vhost}/{name}")
-        .get(Everybody, "Shows a queue's leader and replicas", queue)
+        .get(Monitoring, "Shows a queue's leader and replicas", queue)
         .merge(Routes::new("Senders").at("/.well-known/jwks.json").get(
             Everybody,
             "Shows the public keys for verifying signed deliveries",

@@ -114,7 +114,6 @@ impl Server {
 
     /// Sets how users log in to the management UI and the API.
     pub fn with_login_methods(self, methods: LoginMethods) -> Self {
-        self.entrance.guards_metrics.store(methods.guards_metrics, std::sync::atomic::Ordering::Relaxed);
         Server { login_methods: Arc::new(methods), ..self }
     }
 

@@ -3,10 +3,7 @@
 //!
 //! All paths are served at the root, and once more below a prefix if one is configured.
 
-use std::sync::{
-    Arc, OnceLock,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::{Arc, OnceLock};
 
 use axum::{
     Router,
@@ -21,7 +18,10 @@ use parking_lot::Mutex;
 use serde_json::json;
 use tower::ServiceExt;
 
-use crate::{budgets::Threads, login_methods::MetricsPort, outcome, prometheus::pages, routes, rules, site};
+use crate::{
+    budgets::Threads, listener::local::is_local, login_methods::MetricsPort, outcome, prometheus::pages, routes, rules,
+    site,
+};
 
 /// The routes of a starting node, and those of a node that is up as soon as it is.
 #[derive(Debug)]
@@ -29,8 +29,6 @@ pub(crate) struct Entrance {
     starting: Router,
     waits_for: Arc<Mutex<String>>,
     up: OnceLock<Router>,
-    /// Set if metrics need a login, which a starting node cannot check.
-    pub(crate) guards_metrics: AtomicBool,
 }
 
 impl Entrance {
@@ -54,7 +52,7 @@ impl Entrance {
             .fallback(not_yet)
             .layer(middleware::from_fn(rules::around))
             .with_state(Arc::clone(&waits_for));
-        Entrance { starting, waits_for, up: OnceLock::new(), guards_metrics: AtomicBool::new(false) }
+        Entrance { starting, waits_for, up: OnceLock::new() }
     }
 
     /// Sets what the starting node is said to wait for.
@@ -102,13 +100,7 @@ async fn enter(State((entrance, prefix)): State<(Arc<Entrance>, Arc<str>)>, mut 
     }
     restore_escapes(&mut request);
     drop_slash(&mut request);
-    let up = entrance.up.get();
-    let is_guarded =
-        entrance.guards_metrics.load(Ordering::Relaxed) && request.extensions().get::<MetricsPort>().is_none();
-    if up.is_none() && is_guarded && request.uri().path() == "/metrics" {
-        return not_yet(State(Arc::clone(&entrance.waits_for))).await;
-    }
-    let router = up.unwrap_or(&entrance.starting).clone();
+    let router = entrance.up.get().unwrap_or(&entrance.starting).clone();
     let is_options = request.method() == Method::OPTIONS;
     match router.oneshot(request).await {
         Ok(response) if is_options => rules::options(response),
@@ -150,19 +142,28 @@ fn set_path(request: &mut Request, path: &str) {
     }
 }
 
-async fn not_ready(State(waits_for): State<Arc<Mutex<String>>>) -> Response {
-    let reasons = [waits_for.lock().clone()];
+/// Returns what the node waits for. It cannot check a login yet, so other machines do not get the part with addresses.
+fn awaited(waits_for: &Mutex<String>, request: &Request) -> String {
+    let text = waits_for.lock().clone();
+    match text.split_once(": ") {
+        Some((summary, _)) if !is_local(request.headers(), request.extensions()) => summary.to_owned(),
+        Some(_) | None => text,
+    }
+}
+
+async fn not_ready(State(waits_for): State<Arc<Mutex<String>>>, request: Request) -> Response {
+    let reasons = [awaited(&waits_for, &request)];
     outcome::document(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "unavailable", "reasons": reasons }))
 }
 
 /// Answers any of RabbitMQ's health checks, in its words.
-async fn fails(State(waits_for): State<Arc<Mutex<String>>>) -> Response {
-    let reason = format!("this node is still starting: {}", waits_for.lock());
+async fn fails(State(waits_for): State<Arc<Mutex<String>>>, request: Request) -> Response {
+    let reason = format!("this node is still starting: {}", awaited(&waits_for, &request));
     outcome::document(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "failed", "reason": reason }))
 }
 
-async fn not_yet(State(waits_for): State<Arc<Mutex<String>>>) -> Response {
-    let reason = format!("this node is still starting: {}", waits_for.lock());
+async fn not_yet(State(waits_for): State<Arc<Mutex<String>>>, request: Request) -> Response {
+    let reason = format!("this node is still starting: {}", awaited(&waits_for, &request));
     outcome::document(StatusCode::SERVICE_UNAVAILABLE, &json!({ "error": "service_unavailable", "reason": reason }))
 }
 

@@ -266,6 +266,24 @@ impl Statistics {
         }
     }
 
+    /// The same for some virtual hosts. Churn is not counted for each, so it is left out.
+    pub(crate) fn overview_of(&self, vhosts: &[String], ranges: &Ranges) -> Overview {
+        let state = self.state.read();
+        let nothing = tracked::Tracked::default();
+        let all: Vec<_> = vhosts.iter().map(|vhost| state.at(state.vhosts.get(vhost).unwrap_or(&nothing))).collect();
+        let message_stats = Counters(show::counter_of_sum(&all, ranges.msg_rates, CLUSTER));
+        if !state.has_sums() {
+            return Overview { message_stats, backlog: Some(MessageCounts::default()), ..Overview::default() };
+        }
+        let queue_totals = show::depths_of_sum(&all, ranges.lengths);
+        // The past of what streams retain is not kept for each virtual host.
+        let waiting = match vhosts.iter().filter_map(|vhost| state.retained.get(vhost.as_str())).sum() {
+            0 => queue_totals.clone(),
+            retained => show::messages_of_sum(&all).without_retained(retained).shown_in(MessageCounts::default()),
+        };
+        Overview { message_stats, queue_totals, backlog: Some(waiting), ..Overview::default() }
+    }
+
     /// Forgets how everything was before.
     pub(crate) fn forget_past(&self) {
         self.state.write().forget_past();

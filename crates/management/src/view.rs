@@ -180,6 +180,28 @@ pub struct ProcessView {
     pub has_websocket: bool,
     /// Set if the `clustering` listener accepts only TLS.
     pub requires_peer_tls: bool,
+    /// What is wrong with how it authenticates itself and other nodes.
+    pub troubles: Vec<Trouble>,
+}
+
+/// A fault in how a node authenticates itself and other nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    /// Why its certificate files are not in use, or would be rejected.
+    Certificate(String),
+    /// Why it cannot read its cluster secret again.
+    SecretFile(String),
+    /// The handshake with a member fails.
+    Handshake {
+        /// The member's name.
+        node: String,
+        /// What is wrong.
+        reason: String,
+    },
+    /// It accepts nodes without the secret until its upgrade is finished.
+    Open,
+    /// Another cluster dials it as a member.
+    Claimed(replication::Claim),
 }
 
 /// Where a queue lives.

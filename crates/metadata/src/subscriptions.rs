@@ -1,11 +1,9 @@
 //! Recognizes the queues that stand for subscriptions. Reading one takes the rights to its bindings (ADR 0067).
 
+pub use types::mqtt_queues::{SESSION_PREFIX, SHARE_PREFIX};
+
 use crate::Queue;
 
-/// The start of the names of an MQTT session's queues.
-pub const SESSION_PREFIX: &str = "mqtt-subscription-";
-/// The start of the name of a shared MQTT subscription's queue.
-pub const SHARE_PREFIX: &str = "mqtt-share-";
 /// The start of the name of a STOMP subscription's queue.
 pub const STOMP_PREFIX: &str = "stomp-subscription-";
 /// The argument that defines a durable or shared subscription of AMQP 1.0.

@@ -1,13 +1,14 @@
-//! The node's certificates: reads them at the start, and anew when their files change or SIGHUP comes.
+//! The node's certificates and cluster secret: reads them at the start, and anew when their files change or SIGHUP comes.
 
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context;
+use management::Trouble;
 use telemetry::{Shutdown, task::TaskKind};
-use tls::{Identity, Refreshed};
+use tls::{Certificate, Identity, Refreshed};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::config::Config;
+use crate::{cluster_secret::ClusterSecret, config::Config, state_dir::StateDir};
 
 /// How often the files are looked at.
 const LOOK: Duration = Duration::from_secs(10);
@@ -20,6 +21,8 @@ const PEERS: &str = "peers";
 pub(crate) struct Certificates {
     pub(crate) clients: Option<Arc<Identity>>,
     pub(crate) peers: Option<Arc<Identity>>,
+    /// Takes the place of `peers`.
+    pub(crate) secret: Option<Arc<ClusterSecret>>,
     /// The node's name, and the host where others reach it. Its certificate for them has to be for one of the two.
     known_as: Vec<String>,
 }
@@ -29,7 +32,7 @@ impl Certificates {
     ///
     /// # Errors
     /// When one cannot be used; the message names it.
-    pub(crate) fn load(config: &Config) -> anyhow::Result<Self> {
+    pub(crate) fn load(config: &Config, state: &StateDir) -> anyhow::Result<Self> {
         let load = |settings: Option<tls::Settings>, what| {
             let identity = settings.map(Identity::load).transpose().context(what)?;
             Ok::<_, anyhow::Error>(identity.map(Arc::new))
@@ -38,16 +41,20 @@ impl Certificates {
         let peers = load(config.between_nodes()?, "cannot use the certificates for other nodes")?;
         let address = config.peer_address().unwrap_or_default();
         let host = address.rsplit_once(':').map_or(&*address, |(host, _)| host);
-        let certificates = Certificates { clients, peers, known_as: vec![config.node.name.clone(), host.to_owned()] };
+        let secret = ClusterSecret::load(config, state)?.map(Arc::new);
+        let certificates =
+            Certificates { clients, peers, secret, known_as: vec![config.node.name.clone(), host.to_owned()] };
         for (whose, identity) in certificates.all() {
             if let Some(error) = identity.expired() {
                 tracing::error!(%error, "clients or other nodes will reject this node's certificate");
+            } else if let Some(error) = identity.trouble() {
+                tracing::error!(error, "other nodes may reject this node's certificate");
             }
             certificates.check_names(whose, identity);
         }
         if config.exposes_peers() {
             tracing::warn!(
-                "nodes talk to each other without encryption, and anybody who reaches listen.peer can change the cluster: set peer_tls.mode (docs/how-to/secure-a-cluster.md)"
+                "nodes talk to each other without encryption, and anybody who reaches listen.peer can change the cluster: stop using peer_tls.mode = off (docs/how-to/secure-a-cluster.md)"
             );
         }
         Ok(certificates)
@@ -80,10 +87,28 @@ impl Certificates {
     }
 
     fn all(&self) -> impl Iterator<Item = (&'static str, &Arc<Identity>)> {
-        self.clients
-            .iter()
-            .map(|identity| ("clients", identity))
-            .chain(self.peers.iter().map(|identity| (PEERS, identity)))
+        let peers = self.peers.iter().map(|identity| (PEERS, identity));
+        peers.chain(self.clients.iter().map(|identity| ("clients", identity)))
+    }
+
+    /// Says why a new certificate must not be used, as far as its own files cannot tell.
+    fn objection(&self, whose: &str, identity: &Identity, new: &Certificate) -> Result<(), String> {
+        if whose == PEERS && !self.known_as.iter().any(|name| new.is_for(name)) {
+            return Err(format!("it is not for {}", self.known_as.join(" or ")));
+        }
+        let shares_file = |peers: &&Arc<Identity>| peers.settings().certificate == identity.settings().certificate;
+        match self.peers.as_ref().filter(|_| whose != PEERS).filter(shares_file) {
+            // Clients are likely to trust the same CA.
+            Some(peers) if peers.certificates()[0] != *new => Err("it is refused for other nodes".to_owned()),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Returns what is wrong with the files.
+    pub(crate) fn troubles(&self) -> Vec<Trouble> {
+        let certificate = self.all().find_map(|(_, identity)| identity.trouble()).map(Trouble::Certificate);
+        let secret = self.secret.as_ref().and_then(|secret| secret.trouble()).map(Trouble::SecretFile);
+        certificate.into_iter().chain(secret).collect()
     }
 
     /// Keeps the certificates up to date until the node stops.
@@ -109,8 +134,11 @@ impl Certificates {
     /// Looks at the files; `is_asked` when somebody waits for an answer in the log.
     async fn refresh(self, is_asked: bool) {
         let look = move || {
+            if let Some(secret) = &self.secret {
+                secret.refresh();
+            }
             for (whose, identity) in self.all() {
-                match identity.refresh() {
+                match identity.refresh_if(&|new| self.objection(whose, identity, new)) {
                     Refreshed::New => {
                         let certificate = &identity.certificates()[0];
                         let (subject, validity) = (&certificate.subject, certificate.validity());

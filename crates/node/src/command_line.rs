@@ -8,7 +8,7 @@ use clap::{
 };
 
 /// The top-level commands that give up data, which a typing error must not lead to.
-const NEVER_SUGGESTED: [&str; 2] = ["set-aside", "recover-lost-majority"];
+const NEVER_SUGGESTED: [&str; 3] = ["set-aside", "recover-lost-majority", "reset"];
 
 /// Lists the commands that read a backup under `ctl backup` too. [`forwarded`] runs them.
 pub(crate) fn with_backup_commands(cli: Command) -> Command {

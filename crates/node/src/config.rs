@@ -15,6 +15,7 @@ mod ports;
 mod quantity;
 mod rabbitmq;
 mod rabbitmq_variables;
+mod secret;
 mod security;
 mod spelling;
 mod stomp;
@@ -50,11 +51,13 @@ pub(crate) use self::{
     mqtt::MqttSection,
     ports::Port,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
+    secret::{read_secrets, split_secrets},
     security::SendersSection,
     security::read_seal_keys,
     spelling::is_slip,
     stomp::StompSection,
     stream::StreamSection,
+    tls::PeerMode,
     variables::is_of_interest,
     zeromq::ZeroMqSection,
 };
@@ -101,6 +104,9 @@ pub(crate) struct Config {
     /// Mistakes that stop a node without data; see [`Config::check_first_start`].
     #[serde(skip)]
     pub first_start_errors: Vec<String>,
+    /// Set if neither `cluster.nodes` nor `cluster.seeds` is given.
+    #[serde(skip)]
+    pub is_unclustered: bool,
 }
 
 /// `[node]`
@@ -109,6 +115,8 @@ pub(crate) struct Config {
 pub(crate) struct NodeSection {
     pub name: String,
     pub data_dir: PathBuf,
+    /// Empty: the user's.
+    pub state_dir: PathBuf,
     /// Where the node stands; empty: nobody has said.
     pub zone: String,
     /// Threads for clients and replication; 0: one less than there are cores.
@@ -179,6 +187,13 @@ pub(crate) struct ClusterSection {
     pub address: String,
     /// The cluster that was founded. Empty: none, as far as is known.
     pub id: String,
+    /// One secret on each line. Empty: those of the file.
+    pub secret: String,
+    /// Empty: the secret is generated.
+    pub secret_file: PathBuf,
+    /// Further seeds, from the state directory.
+    #[serde(skip)]
+    pub remembered_peers: Vec<String>,
     pub rejoin: bool,
     /// Names a restore of all volumes. Empty: none.
     pub restored: String,
@@ -428,7 +443,8 @@ impl DefinitionsSection {
 impl Config {
     /// What follows from other settings.
     fn fill_in(&mut self) {
-        if self.cluster.nodes.is_empty() && self.cluster.seeds.is_empty() {
+        self.is_unclustered = self.cluster.nodes.is_empty() && self.cluster.seeds.is_empty();
+        if self.is_unclustered {
             self.cluster.nodes = vec![NodeEntry { name: self.node.name.clone(), peer: self.listen.peer.clone() }];
         }
         self.listen.fill_in(!self.tls.certificate.as_os_str().is_empty());
@@ -470,6 +486,7 @@ impl Config {
 
     fn check(&self) -> anyhow::Result<()> {
         self.check_tls()?;
+        self.check_secret()?;
         self.check_ports()?;
         self.check_stream()?;
         self.check_mqtt()?;

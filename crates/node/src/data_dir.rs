@@ -48,9 +48,7 @@ pub(crate) fn create_files_private() {
 /// # Errors
 /// When the system refuses the change.
 pub(crate) fn act_as_owner(dir: &Path) -> anyhow::Result<()> {
-    let store = damage::store(dir);
-    let nearest = store.ancestors().take(3).find_map(|path| fs::metadata(path).ok());
-    let Some(owned) = nearest.filter(|owned| geteuid().is_root() && owned.uid() != 0) else { return Ok(()) };
+    let Some(owned) = of_other_owner(dir) else { return Ok(()) };
     let (user, group) = (Uid::from_raw(owned.uid()), Gid::from_raw(owned.gid()));
     set_thread_groups(&[group])
         .and_then(|()| set_thread_res_gid(group, group, group))
@@ -58,6 +56,18 @@ pub(crate) fn act_as_owner(dir: &Path) -> anyhow::Result<()> {
         .with_context(|| {
             format!("cannot act as the owner of {}: run this command as user {}", dir.display(), owned.uid())
         })
+}
+
+/// Returns the user as whom the node with this data directory runs.
+pub(crate) fn user_of_node(dir: &Path) -> u32 {
+    of_other_owner(dir).map_or_else(|| geteuid().as_raw(), |owned| owned.uid())
+}
+
+/// Returns the metadata of the store, or of the nearest folder above it, if root runs this command and another user owns that.
+fn of_other_owner(dir: &Path) -> Option<fs::Metadata> {
+    let store = damage::store(dir);
+    let nearest = store.ancestors().take(3).find_map(|path| fs::metadata(path).ok());
+    nearest.filter(|owned| geteuid().is_root() && owned.uid() != 0)
 }
 
 /// Makes private the secrets that are in the data directory already. A failure is logged, and does not stop the node.

@@ -39,6 +39,8 @@ pub(crate) fn serve(
 fn shown(config: &Config) -> anyhow::Result<String> {
     let mut config = config.clone();
     config.management.hide_secrets();
+    config.management.metrics_token.clear();
+    config.cluster.secret.clear();
     let mut table = toml::Table::try_from(config)?;
     if let Some(toml::Value::Table(defaults)) = table.get_mut("defaults") {
         defaults.remove("password");
@@ -124,7 +126,8 @@ mod tests {
     fn settings_are_shown_without_secrets() {
         let mut config = Config::default();
         config.defaults.password = "s3cret".to_owned();
-        let secrets = "oauth_client_secret = 's3cret'\noauth_resource_servers = [{ oauth_client_secret = 's3cret' }]";
+        config.cluster.secret = "s3cret".to_owned();
+        let secrets = "metrics_token = 's3cret'\noauth_client_secret = 's3cret'\noauth_resource_servers = [{ oauth_client_secret = 's3cret' }]";
         config.management = toml::from_str(secrets).unwrap();
         let shown = shown(&config).unwrap();
         assert!(shown.contains("[defaults]") && shown.contains("user = \"guest\""), "{shown}");

@@ -25,12 +25,22 @@ const fn key(name: &'static str, help: &'static str) -> Key {
 }
 
 /// Keys whose values the help must not show.
-const SECRETS: [&str; 3] = ["defaults.password", "management.oauth_client_secret", "management.oauth_resource_servers"];
+const SECRETS: [&str; 5] = [
+    "cluster.secret",
+    "defaults.password",
+    "management.metrics_token",
+    "management.oauth_client_secret",
+    "management.oauth_resource_servers",
+];
 
 /// All keys, in the order of the reference.
 pub(crate) const KEYS: &[Key] = &[
     key("node.name", "This node's name in the cluster"),
     key("node.data_dir", "Directory in which the node stores its data"),
+    key(
+        "node.state_dir",
+        "Directory for the generated cluster secret and the record of the node's cluster, on another disk than the data; empty: ~/.local/state/quorate, or the package's /var/lib/quorate-state",
+    ),
     key(
         "node.zone",
         "The node's availability zone or rack. The replicas of a queue are spread over as many zones as possible",
@@ -70,7 +80,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "listen.prometheus",
-        "Address that serves only Prometheus metrics, without authentication, as host:port; off: metrics are served only at listen.http",
+        "Address that serves only Prometheus metrics, as host:port; off: metrics are served only at listen.http",
     ),
     key("listen.peer", "Address for connections from other nodes, as host:port"),
     key("listen.connections_max", "Maximum number of client connections; the node closes additional ones immediately"),
@@ -104,8 +114,13 @@ pub(crate) const KEYS: &[Key] = &[
         "Address that this node advertises to other nodes, as host:port; empty: its entry in cluster.nodes, or listen.peer",
     ),
     key(
+        "cluster.secret",
+        "Secret with which the nodes authenticate each other and encrypt their traffic; two lines are two secrets; empty: that of cluster.secret_file or RABBITMQ_ERLANG_COOKIE, or a generated one",
+    ),
+    key("cluster.secret_file", "File with the cluster secret, or with several, one per line; the node reloads it"),
+    key(
         "cluster.id",
-        "ID of the existing cluster; if set, a node with an empty disk joins that cluster and never creates a new one",
+        "ID of the existing cluster; if set, a node that has lost both its data and its state directory joins that cluster and never creates a new one",
     ),
     key(
         "cluster.rejoin",
@@ -140,7 +155,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "peer_tls.mode",
-        "TLS between nodes: off, optional or required; use optional while switching a running cluster between the other two",
+        "TLS between nodes: secret (from the cluster secret), required (with your own certificates) or off; secret-optional and optional also accept other nodes, while a running cluster is switched",
     ),
     key("peer_tls.certificate", "PEM file with the node's certificate for other nodes; empty: tls.certificate"),
     key("peer_tls.key", "PEM file with the private key of peer_tls.certificate; empty: tls.key"),
@@ -336,7 +351,10 @@ pub(crate) const KEYS: &[Key] = &[
         "defaults.replicas",
         "Replicas of new durable queues and streams that ask for no count: 1, 3, 5 or 7; must be the same on all nodes",
     ),
-    key("defaults.loopback_users", "Users that may log in only from localhost, comma-separated"),
+    key(
+        "defaults.loopback_users",
+        "Users that may log in only from localhost, comma-separated; unless it is empty, the password guest works only from there too",
+    ),
     key(
         "defaults.remote_first_user",
         "Let defaults.user log in from anywhere, even if defaults.loopback_users names it",
@@ -361,7 +379,11 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "management.public_metrics",
-        "Serve /metrics and /quorate/v1 on the management ports without a login; the Prometheus port never asks for one",
+        "Serve all metrics and /quorate/v1 without a login, with their names and addresses; false: only totals, except to localhost on the Prometheus port",
+    ),
+    key(
+        "management.metrics_token",
+        "Bearer token with which a scraper gets all metrics, and nothing else; empty: none",
     ),
     key(
         "management.disable_basic_auth",

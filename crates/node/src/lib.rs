@@ -4,8 +4,10 @@
 
 mod addresses;
 mod backup;
+mod belonging;
 mod bootstrap;
 mod certificates;
+mod cluster_secret;
 mod command_line;
 mod config;
 mod data_dir;
@@ -25,12 +27,14 @@ mod recovery;
 mod reference;
 mod rejoin;
 mod release;
+mod reset;
 mod scraping;
 mod senders;
 mod server;
 mod serving;
 mod set_aside;
 mod stall;
+mod state_dir;
 mod supervisor;
 mod threads;
 mod token;
@@ -71,6 +75,8 @@ enum Command {
     Restore(backup::Restore),
     /// Moves a damaged store aside, so that the node starts with an empty one and copies its data from the other nodes
     SetAside(set_aside::Args),
+    /// Lets a stopped node start anew: it forgets its cluster, and any data that it has is moved aside
+    Reset(keys::Flags),
     /// Converts RabbitMQ's configuration
     #[command(subcommand)]
     Config(config::Command),
@@ -128,6 +134,7 @@ fn run() -> anyhow::Result<ExitCode> {
     match command {
         Command::Server(flags) => server::main(&flags),
         Command::SetAside(args) => logging::start("info", false).and_then(|()| set_aside::main(&args)),
+        Command::Reset(flags) => reset::main(&flags),
         Command::RecoverLostMajority(args) => recover::main(&args),
         Command::Ctl(args) => Ok(ctl::run(&args)),
         Command::Backup(command) => command.run(),

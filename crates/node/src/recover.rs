@@ -15,6 +15,7 @@ use crate::{
     keys::Flags,
     predecessor::{self, Held},
     recovery, rejoin, server,
+    state_dir::StateDir,
 };
 
 /// In a large cluster the metadata has five voters, so the loss of this many nodes may cost it its majority.
@@ -46,6 +47,7 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     if !data_dir::has_store(&config.node.data_dir)? {
         bail!("{} contains no store", config.node.data_dir.display());
     }
+    let certificates = Certificates::load(&config, &StateDir::find(&config.node)?)?;
     data_dir::act_as_owner(&config.node.data_dir)?;
     predecessor::wait(&[Held::Store(config.node.data_dir.clone())], |what| println!("{what}"))?;
     recovery::examine(&config)?;
@@ -61,7 +63,7 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     };
     let store = store.with_context(|| format!("cannot open {}{advice}", path.display()))?;
     let store: Arc<dyn LogStore> = store;
-    let survivors = other_survivors(&config, &store)?;
+    let survivors = other_survivors(&config, &certificates, &store)?;
     // The operator has accepted the loss of whatever came later.
     rejoin::forget_old_copy(&config.node.data_dir)?;
     if !survivors.is_empty() {
@@ -91,8 +93,12 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
 }
 
 /// Returns the other members that are running. It fails if the metadata has a majority for certain.
-fn other_survivors(config: &Config, store: &Arc<dyn LogStore>) -> anyhow::Result<Vec<String>> {
-    let cluster = server::replication_config(config, &Certificates::load(config)?);
+fn other_survivors(
+    config: &Config,
+    certificates: &Certificates,
+    store: &Arc<dyn LogStore>,
+) -> anyhow::Result<Vec<String>> {
+    let cluster = server::replication_config(config, certificates);
     let asking =
         replication::members_up_in(&config.cluster.name, store, &cluster.founders, &*cluster.environment.network);
     let (up, members) = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(asking)?;

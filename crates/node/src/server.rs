@@ -12,11 +12,12 @@ use std::{
 use anyhow::Context;
 use auth::{LoopbackUsers, Mechanism};
 use broker_core::Broker;
+use capabilities::{Capability, DataFormat};
 use links::Links;
 use management::{Definitions, ImportProgress, Node, PeerRequestHandler, Process, ProductView, Server, Statistics};
 use replication::{
     Checkpoints, Counts, Environment, Founder, GroupThreads, Groups, Hints, Joined, Metadata, OwnState, PeerTls,
-    Replication, RequestHandlers, Resources, Scrub, StartError, Tcp, Timers,
+    Replication, RequestHandler, RequestHandlers, Resources, Scrub, Tcp, Timers,
 };
 use storage::{LogStore, RocksStore, damage};
 use telemetry::{Cause, Shutdown, task::TaskKind};
@@ -27,8 +28,11 @@ use tokio::{
 use types::ShortStr;
 
 use crate::{
-    addresses, backup, bootstrap,
+    addresses, backup,
+    belonging::Belonging,
+    bootstrap,
     certificates::Certificates,
+    cluster_secret::{ClusterSecret, negotiation},
     config::{self, Config},
     front,
     keys::Flags,
@@ -69,6 +73,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
 
 async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThreads) -> anyhow::Result<ExitCode> {
     let definitions = config.definitions.to_import().map(Definitions::read).transpose()?;
+    let lacks_guest = bootstrap::leave_out_guest(&mut config.defaults, definitions.as_ref());
     let security = config.security()?;
     // An invalid CURVE key must fail the startup before the node joins its cluster.
     config.zeromq_settings()?;
@@ -77,7 +82,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     let files = OpenFiles::claim(config.listen.connections_max);
     config.listen.connections_max = files.clients;
     let admin_token = make_data_dir(&config.node.data_dir)?;
-    let certificates = Certificates::load(&config)?;
+    let (belonging, certificates, hints) = recall(&mut config)?;
     let statistics = starting_statistics(&config);
     let on_http_threads = http_threads.enter();
     let (front, http) = front::serve(&config, &security.backends, &certificates, files.http, &statistics, &root)?;
@@ -93,10 +98,11 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
         () = stop_signal.come(&root) => return Ok(ExitCode::SUCCESS),
     };
     let store = open_store(&config, files.store, &root)?;
+    close_if_switched(&store, &certificates)?;
     let waits_for = |missing: &[String]| report_waiting(&front, why_new, missing);
     front.waits_for("joining the cluster");
     let joined = tokio::select! {
-        joined = join(&config, for_serving(&config, &certificates, group_threads, files), peer, &store, &waits_for, &root) => joined?,
+        joined = Joined::join_hinted(hints, for_serving(&config, &certificates, group_threads, files), peer, store.clone(), root.clone(), &waits_for) => joined?,
         () = stop_signal.come(&root) => return Ok(ExitCode::SUCCESS),
     };
     front.waits_for("opening the queues");
@@ -109,23 +115,16 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     watch(&config, &broker, &store, &replication, &resources, &root)?;
     release::watch(&config.kubernetes, &cluster_id, &replication, &root);
     let links = links(&config, &broker, &replication, &cluster_id)?;
-    replication.serve_requests(request_handlers(&config, &broker, &links, &turn, &statistics));
+    replication.serve_requests(request_handlers(&config, &broker, &links, &turn, &statistics, &certificates));
+    keep_belonging(belonging, &certificates, &replication, &root);
     let is_serving = Arc::new(AtomicBool::new(false));
-    let (gauged, formatted) = (Arc::clone(&store), Arc::clone(&store));
-    let node = Node {
-        replication: replication.clone(),
-        resources,
-        product: product(&config),
-        process,
-        is_serving: Arc::clone(&is_serving),
-        refresh_store_metrics: Box::new(move || gauged.publish_metrics()),
-        data_format: Box::new(move || formatted.data_format()),
-    };
+    let node = node_for_api(&config, (&store, &certificates, &replication), resources, process, &is_serving);
     let front = front.of_cluster(links.cluster_id()).with_links(&links).with_backups(&replication);
     front.open_node(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {
         catch_up(&replication, &broker, &statistics).await;
-        become_ready(&config, &broker, &replication, definitions.map(|it| (it, &turn)), &root).await
+        become_ready(&config, &broker, &replication, definitions.map(|it| (it, &turn)), &root).await?;
+        if lacks_guest { bootstrap::delete_placeholder(&broker, &config.defaults).await } else { Ok(()) }
     };
     tokio::select! {
         ready = ready => ready?,
@@ -139,12 +138,34 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     Ok(exit_code(&root))
 }
 
+/// Returns what the management API knows of this node.
+fn node_for_api(
+    config: &Config,
+    (store, certificates, replication): (&Arc<RocksStore>, &Certificates, &Replication),
+    resources: Arc<Resources>,
+    process: Process,
+    is_serving: &Arc<AtomicBool>,
+) -> Node {
+    let (gauged, formatted, files) = (Arc::clone(store), Arc::clone(store), certificates.clone());
+    Node {
+        replication: replication.clone(),
+        resources,
+        product: product(config),
+        process,
+        is_serving: Arc::clone(is_serving),
+        refresh_store_metrics: Box::new(move || gauged.publish_metrics()),
+        data_format: Box::new(move || formatted.data_format()),
+        troubles: Box::new(move || files.troubles()),
+    }
+}
+
 fn request_handlers(
     config: &Config,
     broker: &Arc<Broker>,
     links: &Arc<Links>,
     turn: &Arc<ImportProgress>,
     statistics: &Arc<Statistics>,
+    certificates: &Certificates,
 ) -> RequestHandlers {
     let management = PeerRequestHandler {
         name: config.node.name.clone(),
@@ -152,7 +173,8 @@ fn request_handlers(
         turn: Arc::clone(turn),
         statistics: Some(Arc::clone(statistics)),
     };
-    RequestHandlers { links: Some(links.request_handler()), management: Some(Arc::new(management)) }
+    let secret = certificates.secret.clone().map(|secret| -> Arc<dyn RequestHandler<_>> { secret });
+    RequestHandlers { links: Some(links.request_handler()), management: Some(Arc::new(management)), secret }
 }
 
 fn starting_statistics(config: &Config) -> Arc<Statistics> {
@@ -263,22 +285,43 @@ fn for_serving(
     settings
 }
 
-/// Founds or joins the cluster. While it waits, it calls `waits_for` with the missing nodes.
-async fn join(
-    config: &Config,
-    settings: replication::Config,
-    peer: SocketAddr,
-    store: &Arc<RocksStore>,
-    waits_for: &(dyn Fn(&[String]) + Send + Sync),
-    root: &Shutdown,
-) -> Result<Joined, StartError> {
-    let store = Arc::clone(store);
-    let hints = Hints::default()
-        .founded(&config.cluster.id)
+/// Reads what the node knows of its cluster outside its store, and its certificates or its secret.
+fn recall(config: &mut Config) -> anyhow::Result<(Belonging, Certificates, Hints)> {
+    let has_data = crate::data_dir::has_store(&config.node.data_dir)?;
+    let belonging = Belonging::recall(config, has_data)?;
+    let certificates = Certificates::load(config, &belonging.state)?;
+    let secret = certificates.secret.as_deref();
+    let hints = Hints { may_be_missed: belonging.may_be_missed(secret), ..Hints::default() }
+        .founded(&belonging.founded(config))
         .zone(config.node.zone.trim())
         .hold(upgrade::hold(config))
         .restored(&config.cluster.restored);
-    Joined::join_hinted(hints, settings, peer, store, root.clone(), waits_for).await
+    // A node that is being upgraded agrees on one with the others.
+    secret.filter(|secret| !secret.secrets.is_negotiable()).map(ClusterSecret::ensure).transpose()?;
+    Ok((belonging, certificates, hints))
+}
+
+/// Closes the peer port if the store's format shows that an upgrade is finished, although the data directory has no note of it.
+fn close_if_switched(store: &RocksStore, certificates: &Certificates) -> anyhow::Result<()> {
+    let format = DataFormat::from_number(store.data_format());
+    let secret = certificates.secret.as_deref().filter(|_| format.is_some_and(|it| it.has(Capability::ClosedPeerPort)));
+    secret.map_or(Ok(()), ClusterSecret::close)
+}
+
+/// Starts the tasks that record the node's cluster, and agree on a secret with it.
+fn keep_belonging(belonging: Belonging, certificates: &Certificates, replication: &Replication, root: &Shutdown) {
+    let (secret, replication, root) = (certificates.secret.clone(), replication.clone(), root.clone());
+    telemetry::spawn(TaskKind::Background, "record of the cluster", async move {
+        let negotiating = async {
+            if let Some(secret) = secret.clone() {
+                negotiation::run(secret, replication.clone()).await;
+            }
+        };
+        tokio::select! {
+            _ = async { tokio::join!(belonging.keep(secret.clone(), replication.clone()), negotiating) } => {}
+            () = root.triggered() => {}
+        }
+    });
 }
 
 /// Reports to probes and to systemd why the node has not joined yet.
@@ -461,7 +504,9 @@ fn end_soon() {
 
 fn network(config: &Config, certificates: &Certificates) -> Tcp {
     let is_optional = config.peer_tls.mode == "optional";
-    certificates.peers.clone().map(|identity| Tcp::secure(PeerTls { identity, is_optional })).unwrap_or_default()
+    let own = certificates.peers.clone().map(|identity| PeerTls::Certificates { identity, is_optional });
+    let secret = certificates.secret.as_ref().map(|secret| PeerTls::Secret(Arc::clone(&secret.secrets)));
+    own.or(secret).map(Tcp::secure).unwrap_or_default()
 }
 
 pub(crate) fn replication_config(config: &Config, certificates: &Certificates) -> replication::Config {
@@ -472,7 +517,7 @@ pub(crate) fn replication_config(config: &Config, certificates: &Certificates) -
         cluster_name: cluster.name.clone(),
         name: config.node.name.clone(),
         founders: founders.collect(),
-        seeds: cluster.seeds.clone(),
+        seeds: [&cluster.seeds[..], &cluster.remembered_peers].concat(),
         address: config.peer_address(),
         shards: cluster.shards,
         timers: Timers {

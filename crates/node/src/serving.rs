@@ -106,10 +106,23 @@ fn stop_timeout(root: &Shutdown, usual: Duration) -> Duration {
 
 /// Waits until clients are to be served, or are not to be.
 async fn until(replication: &Replication, serves: bool) {
-    let mut changes = replication.own_state_changes();
-    while replication.own_state().serves_clients() != serves {
-        // The sender lives as long as the node.
-        changes.changed().await.ok();
+    let by_state = async {
+        let mut changes = replication.own_state_changes();
+        while replication.own_state().serves_clients() != serves {
+            // The sender lives as long as the node.
+            changes.changed().await.ok();
+        }
+    };
+    let claim = tokio::select! {
+        biased;
+        claim = replication.stopping_claim() => claim,
+        () = by_state => return,
+    };
+    if serves {
+        tracing::error!(%claim, "this node may have founded a second cluster, and serves no client: see `quorate ctl status`");
+        supervisor::status(&claim.to_string());
+        supervisor::started();
+        std::future::pending::<()>().await;
     }
 }
 

@@ -47,6 +47,8 @@ pub struct Amqp10Connection {
     /// The size of the messages that came since an alarm has blocked the client. Unit: bytes.
     pub(crate) blocked_bytes: usize,
     pub(crate) listing: Schedule,
+    /// The event that waits until a login back end has answered. All later ones wait behind it.
+    held: Option<Box<Event>>,
     /// Set while events are left for the next time slice.
     is_behind: bool,
 }
@@ -74,6 +76,7 @@ impl Amqp10Connection {
             token_request: None,
             blocked_bytes: 0,
             listing: Schedule::default(),
+            held: None,
             is_behind: false,
         }
     }
@@ -85,8 +88,17 @@ impl Amqp10Connection {
         loop {
             if let Some(notice) = self.wire.notices.pop_front() {
                 self.on_notice(notice);
+            } else if self.held.is_some() && self.core.client().is_learning() {
+                self.is_behind = false;
+                return;
+            } else if let Some(event) = self.held.take() {
+                self.on_event(*event);
             } else if let Some(event) = self.wire.conn.poll_event() {
-                self.on_event(event);
+                if self.core.client().has_asked_rights() && self.learns_rights_for(&event) {
+                    self.held = Some(Box::new(event));
+                } else {
+                    self.on_event(event);
+                }
             } else {
                 self.is_behind = false;
                 return;
@@ -223,7 +235,7 @@ impl ProtocolConnection for Amqp10Connection {
         let is_within_limits = !self.client().is_far_over_limit();
         let has_room = self.wire.conn.wants_input() && is_within_limits && self.unsent_bytes() < UNREAD_MAX;
         // Input is skipped at the end: a client that is stopped from writing may never read why it is closed.
-        !self.is_behind && (has_room || self.wire.conn.close_reason().is_some())
+        !self.is_behind && self.held.is_none() && (has_room || self.wire.conn.close_reason().is_some())
     }
 
     fn set_reading(&mut self, now: Timestamp, is_reading: bool) {

@@ -1,7 +1,8 @@
 //! Bare names: the forms that frameworks use with other brokers, and the queues that links declare for them.
 
 use amqp10_codec::address::{Address, InvalidAddress};
-use amqp10_connection::LinkId;
+use amqp10_codec::{Role, TargetKind};
+use amqp10_connection::{Event, LinkId};
 use broker_core::{
     QueueDescription,
     request::{Call, DeclareQueue, Request},
@@ -31,6 +32,7 @@ pub(crate) struct Node {
 pub(crate) struct Qualified {
     whole: ShortStr,
     topic: ShortStr,
+    queue: ShortStr,
 }
 
 impl Qualified {
@@ -81,17 +83,37 @@ impl Amqp10Connection {
         node.address = Address::Name(name(whole)?);
         let parts = whole.split_once("::").filter(|(topic, queue)| !topic.is_empty() && !queue.is_empty());
         if let Some((topic, queue)) = parts {
-            let qualified = Qualified { whole: name(whole)?, topic: name(topic)? };
-            let queue = name(queue)?;
-            if self.means_short_queue(&qualified, &queue) {
-                node.address = Address::Name(queue);
+            let qualified = Qualified { whole: name(whole)?, topic: name(topic)?, queue: name(queue)? };
+            if self.means_short_queue(&qualified) {
+                node.address = Address::Name(qualified.queue.clone());
             }
             node.qualified = Some(qualified);
         }
         Ok(node)
     }
 
-    fn means_short_queue(&self, name: &Qualified, queue: &ShortStr) -> bool {
+    /// Returns whether an event has to wait for a login back end, because what its qualified name means depends on the user's rights.
+    pub(crate) fn learns_rights_for(&mut self, event: &Event) -> bool {
+        let address = match event {
+            Event::Message(message) => self.address_in(message),
+            Event::Attach(_, attach) => {
+                let target = match &attach.target {
+                    Some(TargetKind::Node(target)) => target.address.as_deref(),
+                    Some(TargetKind::Coordinator(_)) | None => None,
+                };
+                let source = attach.source.as_ref().and_then(|source| source.address.as_deref());
+                if attach.role == Role::Sender { target } else { source }
+            }
+            _ => None,
+        };
+        let name = address.and_then(|address| self.node(address, false).ok()?.qualified);
+        let Some(name) = name.filter(|name| !self.has_queue(&name.whole)) else { return false };
+        self.core.client_mut().learn_rights(&TOPICS, [&name.queue, &name.whole]);
+        self.core.client().is_learning()
+    }
+
+    fn means_short_queue(&self, name: &Qualified) -> bool {
+        let queue = &name.queue;
         if self.has_queue(&name.whole) || self.core.client().lacks_queue(queue) {
             return false;
         }

@@ -237,6 +237,12 @@ impl Amqp10Connection {
         self.proceed(id, step);
     }
 
+    /// Returns the address that a message to the anonymous terminus names.
+    pub(crate) fn address_in<'m>(&self, message: &'m Message) -> Option<&'m str> {
+        let Role::Publisher(Publisher { destination: None }) = self.links.get(&message.link)?.role else { return None };
+        str::from_utf8(Parts::read(&message.payload).ok()?.to.as_bytes()?).ok()
+    }
+
     /// Passes a message to the session of a link, behind the declaration of its queue if that is wanted and missing.
     #[inline]
     pub(crate) fn publish(&mut self, channel: u16, (publish, if_missing): (Publish, IfMissing)) -> Step {

@@ -174,7 +174,7 @@ impl Session {
                 if credentials.user != *user {
                     return Err(Code::SASL_CANNOT_CHANGE_USERNAME);
                 }
-                client.update_secret(credentials.password, &ShortStr::EMPTY);
+                client.log_in_again(credentials.password);
             }
         }
         self.handshake.asking = Some(call);

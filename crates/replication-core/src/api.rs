@@ -467,6 +467,8 @@ pub struct RequestHandlers {
     pub links: Option<Arc<dyn RequestHandler<LinkRequest>>>,
     /// Answers for the HTTP API.
     pub management: Option<Arc<dyn RequestHandler<ManagementRequest>>>,
+    /// Answers a one-time public key with the cluster secret.
+    pub secret: Option<Arc<dyn RequestHandler<Bytes>>>,
 }
 
 impl std::fmt::Debug for RequestHandlers {

@@ -92,6 +92,9 @@ pub struct Hints {
     pub hold: Hold,
     /// See [`Hints::restored()`].
     pub restored: String,
+    /// Set if the node may have lost the record of its cluster together with its data. Before it founds a cluster, it then gives
+    /// the members of an earlier one the time to dial it.
+    pub may_be_missed: bool,
 }
 
 /// How the settings of a node hold an upgrade. An operator can finish it all the same.
@@ -107,7 +110,7 @@ pub enum Hold {
 }
 
 impl Hints {
-    /// Names the cluster that was founded before, by its id. A node without data then waits until it finds a member, and
+    /// Names the cluster that was founded before, for messages. A node without data then waits until it finds a member, and
     /// never founds a cluster. An empty text says nothing.
     #[must_use]
     pub fn founded(self, cluster_id: &str) -> Self {

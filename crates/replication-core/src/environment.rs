@@ -5,6 +5,8 @@
 mod accept;
 mod certificate;
 mod connect;
+mod refusals;
+mod secrets;
 mod tcp;
 mod threads;
 
@@ -14,6 +16,8 @@ use tonic::transport::{Channel, Endpoint, Error, server::Router};
 
 pub(crate) use self::certificate::PeerCertificate;
 pub use self::{
+    refusals::Refusal,
+    secrets::{Secrets, Strangers},
     tcp::{PeerTls, Tcp},
     threads::GroupThreads,
 };
@@ -55,6 +59,16 @@ pub trait Network: fmt::Debug + Send + Sync + 'static {
 
     /// Returns a channel that connects when it is first used, and again after its connection broke.
     fn connect_lazily(&self, endpoint: &Endpoint) -> Channel;
+
+    /// Returns the node's cluster secrets, if its connections rest on them.
+    fn secrets(&self) -> Option<Arc<Secrets>> {
+        None
+    }
+
+    /// Returns what was wrong in the handshake of the last attempt to connect to this address, if anything.
+    fn refusal(&self, _address: &str) -> Option<Refusal> {
+        None
+    }
 
     /// Listens for other nodes on this address.
     fn listen(&self, address: SocketAddr) -> BoxFuture<io::Result<Box<dyn Listening>>>;

@@ -33,8 +33,10 @@ pub use server::{Node, Port, PortBox, Service, start_server};
 pub(crate) use snapshot::Live;
 
 /// This node's identity, with which it opens every stream: its cluster, its id and its incarnation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Local {
+    /// The name of its cluster.
+    pub cluster_name: String,
     /// The id of its cluster.
     pub cluster_id: bytes::Bytes,
     /// Its id in that cluster.
@@ -43,6 +45,8 @@ pub struct Local {
     pub boot: u64,
     /// The upgrade hold from its configuration.
     pub hold: crate::config::Hold,
+    /// Its cluster secrets, if it uses any.
+    pub secrets: Option<std::sync::Arc<crate::environment::Secrets>>,
 }
 
 /// Version of the protocol between nodes.

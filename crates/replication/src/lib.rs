@@ -32,7 +32,7 @@ pub use clock::Clock;
 #[expect(deprecated, reason = "a released path")]
 pub use cluster::recover::members_up;
 pub use cluster::{
-    founding::{FoundingError, Identity},
+    founding::{Claim, FoundingError, Identity},
     majority::LostMajority,
     rebuild::{Replaceable, is_replaceable, references_of},
     recover::{RecoverError, Recovered, members_up_in, recover_lost_majority, recover_with_survivors},
@@ -44,11 +44,13 @@ pub use node::{
     Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, DiskReport, Disks, GroupRecovery,
     GroupStatus, IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MemberVersion, MoveTarget,
     NodeStatus, RecoveryPlan, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, ScrubProgress,
-    ScrubStatus, StartError, StuckReplicas, UpgradeStatus,
+    ScrubStatus, SecretStep, StartError, StuckReplicas, UpgradeStatus,
 };
 pub use proto::requests;
 pub use replication_core::config::{Checkpoints, Config, Founder, Hints, Hold, Scrub, Timers};
-pub use replication_core::environment::{Environment, GroupThreads, Listening, Network, PeerTls, Tcp};
+pub use replication_core::environment::{
+    Environment, GroupThreads, Listening, Network, PeerTls, Secrets, Strangers, Tcp,
+};
 #[cfg(feature = "fuzzing")]
 pub use replication_core::fuzzing;
 pub use replication_core::meta::members::OwnState;

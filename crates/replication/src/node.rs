@@ -65,7 +65,7 @@ pub use self::{
     replicas::ReplicaState,
     resources::{Amount, LimitBytes, ResourceLimits, Resources},
     scrub::{ScrubProgress, ScrubStatus},
-    upgrade::{MemberVersion, UpgradeStatus},
+    upgrade::{MemberVersion, SecretStep, UpgradeStatus},
 };
 use crate::cluster::{
     founding::Identity,
@@ -92,6 +92,7 @@ impl std::fmt::Debug for Replication {
 struct Inner {
     host: Arc<Host>,
     identity: Identity,
+    founding: Arc<crate::cluster::founding::Founding>,
     /// Where this node stands, as it was told; empty: nobody has said.
     zone: ShortStr,
     majorities: Arc<Majorities>,

@@ -126,7 +126,10 @@ impl Vhost {
             return exchange.map_or(Visited::Bindings, |exchange| exchange.visit(walk, visit, routes));
         }
         // This takes time in the size of the message only, and happens at most twice.
-        for queue in walk.message.keys().filter_map(|key| self.queue(key)) {
+        // Through `CC` or `BCC`, an MQTT client would get a message under a topic that no permission was asked about.
+        let keys =
+            walk.message.keys().enumerate().filter(|(at, key)| *at == 0 || !types::mqtt_queues::is_subscription(key));
+        for queue in keys.filter_map(|(_, key)| self.queue(key)) {
             routes.push(queue);
         }
         Visited::Bindings

@@ -70,6 +70,17 @@ pub enum Error {
         /// When.
         at: String,
     },
+    /// The other side would reject the certificate.
+    #[error("the certificate in {} would be rejected: {why}", path.display())]
+    Rejected {
+        /// The file.
+        path: PathBuf,
+        /// What the other side would say, and what to do.
+        why: String,
+    },
+    /// A library refuses the key of a secret.
+    #[error("cannot derive a key from the cluster secret: {0}")]
+    Derivation(String),
     /// Something has to be set that is not.
     #[error("{0}")]
     Unset(&'static str),

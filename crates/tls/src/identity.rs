@@ -9,6 +9,7 @@ use crate::{
     Certificate, Error, Settings, certificate,
     files::Files,
     purpose::{self, Made},
+    words,
 };
 
 /// The certificates that a node shows, and whom it believes. Shared by everything that accepts or opens connections.
@@ -22,14 +23,14 @@ pub struct Identity {
 /// What the last look at the files has found.
 struct Seen {
     files: Files,
-    /// Whether these files were refused.
-    is_refused: bool,
+    /// Why these files were refused.
+    refusal: Option<String>,
 }
 
 impl std::fmt::Debug for Seen {
     /// Leaves out the files, in which there are keys.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Seen").field("is_refused", &self.is_refused).finish_non_exhaustive()
+        f.debug_struct("Seen").field("refusal", &self.refusal).finish_non_exhaustive()
     }
 }
 
@@ -62,43 +63,59 @@ impl Identity {
     pub fn load(settings: Settings) -> Result<Self, Error> {
         let files = Files::read(settings.paths())?;
         let made = purpose::make(&settings, &files)?;
-        let seen = Mutex::new(Seen { files, is_refused: false });
+        let seen = Mutex::new(Seen { files, refusal: None });
         Ok(Identity { settings, current: RwLock::new(Arc::new(made)), seen })
     }
 
-    /// Looks whether the files have changed, and uses what they hold now. A file that is refused is reported once.
+    /// Looks whether the files have changed, and uses what they hold now. Files that are refused are reported once.
     pub fn refresh(&self) -> Refreshed {
+        self.refresh_if(&|_| Ok(()))
+    }
+
+    /// As [`Identity::refresh`], with one more check, which says why the other side would reject a certificate.
+    pub fn refresh_if(&self, check: &dyn Fn(&Certificate) -> Result<(), String>) -> Refreshed {
         let mut seen = self.seen.lock();
-        let files = match Files::read(self.settings.paths()) {
-            Ok(files) => files,
-            // Missing for a moment, or for good: either way it is told once.
-            Err(_) if seen.is_refused && seen.files == Files::default() => return Refreshed::Same,
-            Err(error) => {
-                *seen = Seen { files: Files::default(), is_refused: true };
-                return Refreshed::Refused(error);
+        let made = match Files::read(self.settings.paths()) {
+            // Refused files are tried again: a certificate may have been just a little early.
+            Ok(files) if files == seen.files && seen.refusal.is_none() => return Refreshed::Same,
+            Ok(files) => {
+                seen.files = files;
+                purpose::make(&self.settings, &seen.files).and_then(|made| self.no_worse(made, check))
             }
+            Err(error) => Err(error),
         };
-        if files == seen.files {
-            return Refreshed::Same;
-        }
-        let made = purpose::make(&self.settings, &files).and_then(|made| self.lasting(made));
-        *seen = Seen { files, is_refused: made.is_err() };
+        let told = std::mem::replace(&mut seen.refusal, made.as_ref().err().map(Error::with_cause));
         match made {
             Ok(made) => {
                 *self.current.write() = Arc::new(made);
                 Refreshed::New
             }
+            Err(_) if told == seen.refusal => Refreshed::Same,
             Err(error) => Refreshed::Refused(error),
         }
     }
 
-    /// Refuses an expired certificate in place of one that is valid.
-    fn lasting(&self, made: Made) -> Result<Made, Error> {
+    /// Returns why the files are not in use, or why other nodes reject the certificate that is.
+    pub fn trouble(&self) -> Option<String> {
+        let refusal = self.seen.lock().refusal.clone();
+        refusal.or_else(|| Some(self.rejected(rejection(&self.current.read())?).to_string()))
+    }
+
+    /// Refuses a certificate that would be rejected, in place of one that is not.
+    fn no_worse(&self, made: Made, check: &dyn Fn(&Certificate) -> Result<(), String>) -> Result<Made, Error> {
         let ends = made.own[0].certificate.not_after_s;
         if ends < now_s() && self.expired().is_none() {
             return Err(Error::Expired { path: self.settings.certificate.clone(), at: certificate::written(ends) });
         }
-        Ok(made)
+        let why = |made: &Made| rejection(made).or_else(|| check(&made.own[0].certificate).err());
+        match why(&made) {
+            Some(new) if why(&self.current.read()).is_none() => Err(self.rejected(new)),
+            Some(_) | None => Ok(made),
+        }
+    }
+
+    fn rejected(&self, why: String) -> Error {
+        Error::Rejected { path: self.settings.certificate.clone(), why }
     }
 
     /// The error that tells of an expired certificate, if the current one is.
@@ -144,6 +161,13 @@ impl Identity {
     pub fn client(&self) -> Option<Arc<ClientConfig>> {
         self.current.read().client.clone()
     }
+}
+
+/// Returns what a node with the same files says of this node's certificate, if it rejects it.
+fn rejection(made: &Made) -> Option<String> {
+    let (own, chain) = made.own[0].key.cert.split_first()?;
+    let error = made.nodes.as_ref()?.verify_client_cert(own, chain, UnixTime::now()).err()?;
+    Some(format!("by this node's own CA file, {}", words::of(&error)))
 }
 
 pub(crate) fn now_s() -> i64 {

@@ -4,7 +4,7 @@
 //! An [`Identity`] is made from [`Settings`]. Whoever accepts or opens a connection asks it for the configuration of
 //! that moment ([`Identity::server`], [`Identity::client`]), so that new certificates count for new connections and no
 //! connection ends because of them. [`why`] puts a failed handshake into words. Command line tools read the same kinds
-//! of files with [`client_config`].
+//! of files with [`client_config`]. [`SecretKeys`] come from shared secrets instead of files.
 //!
 //! Architecture invariant: this crate knows files and rustls, and nothing of AMQP, HTTP or the cluster.
 
@@ -23,6 +23,7 @@ mod pem;
 mod purpose;
 mod revocation;
 mod roots;
+mod secret;
 mod server_keys;
 mod settings;
 mod signed;
@@ -38,6 +39,7 @@ pub use error::Error;
 pub use identity::{Expiring, Identity, Refreshed};
 pub use lenient::AnyServer;
 pub use login::{LoginFrom, UnknownPart};
+pub use secret::{Fingerprint, SecretKeys, Unproven};
 pub use settings::{ClientCertificates, Purpose, Settings, VersionMin};
 pub use stream::{HANDSHAKE_TIME_MAX, Secured, Stream, accept, accept_raw, connect, is_tls};
 pub use words::why;

@@ -34,6 +34,8 @@ pub(crate) struct Made {
     pub(crate) server: Arc<ServerConfig>,
     /// Only for connections to other nodes.
     pub(crate) client: Option<Arc<ClientConfig>>,
+    /// Verifies nodes as those with the same files do. `None` for clients, and while invalid certificates are accepted.
+    pub(crate) nodes: Option<Arc<dyn ClientCertVerifier>>,
 }
 
 /// Makes the configurations.
@@ -51,6 +53,7 @@ pub(crate) fn make(settings: &Settings, files: &Files) -> Result<Made, Error> {
             (Some(server), Some(Arc::new(client)))
         }
     };
+    let nodes = verifier.clone().filter(|_| settings.purpose == Purpose::Peers { is_lenient: false });
     let server = ServerConfig::builder_with_provider(Arc::clone(&provider));
     let server = server.with_protocol_versions(versions(settings.version_min))?;
     let server = match verifier {
@@ -59,7 +62,7 @@ pub(crate) fn make(settings: &Settings, files: &Files) -> Result<Made, Error> {
     };
     let mut server = server.with_cert_resolver(Arc::new(ByName(all.clone())));
     server.ticketer = aws_lc_rs::Ticketer::new()?;
-    Ok(Made { own: all, authorities, server: Arc::new(server), client })
+    Ok(Made { own: all, authorities, server: Arc::new(server), client, nodes })
 }
 
 /// All versions that rustls speaks.

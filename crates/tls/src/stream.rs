@@ -174,6 +174,13 @@ impl Stream {
         }
     }
 
+    /// The host name that the other side has asked for, if it has dialled with TLS.
+    pub fn asked_name(&self) -> Option<&str> {
+        let Stream::Secure(stream) = self else { return None };
+        let TlsStream::Server(stream) = &**stream else { return None };
+        stream.get_ref().1.server_name()
+    }
+
     /// The socket below.
     pub fn tcp(&self) -> &TcpStream {
         match self {

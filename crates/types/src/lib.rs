@@ -8,6 +8,7 @@ pub mod fair;
 mod field_table;
 mod ids;
 mod message;
+pub mod mqtt_queues;
 mod short_str;
 pub mod text;
 pub mod timers;

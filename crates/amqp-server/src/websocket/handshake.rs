@@ -24,6 +24,8 @@ pub(crate) struct Accepted {
     pub(crate) response: Bytes,
     /// Set if its origin is accepted only because it is listed.
     pub(crate) is_from_browser: bool,
+    /// Set if a proxy says that it has passed on the request.
+    pub(crate) is_proxied: bool,
 }
 
 /// Why a request is refused. The text goes to the client and to the log.
@@ -93,7 +95,8 @@ pub(crate) fn accept(bytes: &mut BytesMut, binding: &Binding, origins: &[String]
     let mut text = Vec::new();
     write_response(&mut text, &response).map_err(refusal)?;
     let is_from_browser = foreign().next().is_some();
-    Ok(Some(Accepted { response: text.into(), is_from_browser }))
+    let is_proxied = request.headers().keys().any(|name| auth::is_proxy_header(name.as_str()));
+    Ok(Some(Accepted { response: text.into(), is_from_browser, is_proxied }))
 }
 
 /// Returns whether an origin is the address that the client has connected to, which libraries such as Netty send. No web

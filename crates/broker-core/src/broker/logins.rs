@@ -50,6 +50,7 @@ impl Broker {
     /// # Errors
     /// The reason for the log.
     pub async fn log_in_by_chain(&self, name: &[u8], secret: &[u8], peer: IpAddr) -> Result<Principal, LoginRefused> {
+        self.services.refuse_default_password(secret, peer.to_canonical().is_loopback()).map_err(LoginRefused)?;
         let backends = &self.services.security().backends;
         let user = ShortStr::from_bytes(Bytes::copy_from_slice(name)).ok().filter(|_| !secret.is_empty());
         let credentials = user.map(|user| Credentials { user, password: Bytes::copy_from_slice(secret) });
@@ -177,7 +178,10 @@ impl Broker {
         };
         let password = Bytes::copy_from_slice(password);
         let logins = self.services.logins();
-        let salted = if algorithm == Algorithm::Argon2id && self.config().has_scram {
+        // SCRAM does not show the password, so it could not keep the default one to this machine.
+        let loopback = &self.config().loopback_users;
+        let takes_scram = !loopback.has_password(&password) || loopback.0.contains(user);
+        let salted = if algorithm == Algorithm::Argon2id && self.config().has_scram && takes_scram {
             self.services.make_scram_secret().await;
             let salt = self.services.scram_salt(user);
             logins.run(move || auth::hash_password_for_scram(&password, &salt)).await

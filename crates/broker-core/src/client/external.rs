@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use auth::Credentials;
+use auth::{Access, Credentials, Kind};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use identity::{Change, Identity, Login, Question};
@@ -33,6 +33,8 @@ pub(crate) struct External {
     pub(super) is_rechecking: bool,
     /// The questions of such checks to which no current answer is known.
     pub(super) doubts: Vec<Question>,
+    /// The answers to the last [`Client::learn_rights`]; `None` while they are awaited.
+    pub(super) learned: Option<Vec<(Question, bool)>>,
     /// The name for a queue that the server names, kept until the back end has answered about it.
     pub(super) drawn_name: Option<ShortStr>,
     /// The user name that came with the secret.
@@ -90,6 +92,38 @@ impl Client {
         true
     }
 
+    /// Returns whether the client's rights may have to be asked of a service.
+    pub fn has_asked_rights(&self) -> bool {
+        self.external.as_ref().is_some_and(|external| external.identity.has_asked_rights())
+    }
+
+    /// Asks the back end about all rights to these queues, and that to read an exchange, unless it knows them. The answers are
+    /// for [`Client::lacks_queue`] and [`Client::lacks_binding`], once the client [has learned](Client::is_learning) them.
+    pub fn learn_rights(&mut self, exchange: &ShortStr, queues: [&ShortStr; 2]) {
+        let (vhost, Some(external)) = (self.vhost.clone(), &mut self.external) else { return };
+        let of_queue = |queue| {
+            [Access::Read, Access::Write, Access::Configure]
+                .map(|access| Question::resource(access, Kind::Queue, queue))
+        };
+        let questions =
+            queues.into_iter().flat_map(of_queue).chain([Question::resource(Access::Read, Kind::Exchange, exchange)]);
+        let (identity, questions) = (Arc::clone(&external.identity), questions.collect::<Vec<_>>());
+        let known = |question: &Question| Some((question.clone(), identity.allows(vhost.as_bytes(), question, &[])?));
+        external.learned = questions.iter().map(known).collect();
+        if external.learned.is_none() {
+            self.mail_later(async move {
+                let answers =
+                    join_all(questions.iter().map(|question| identity.find_out(vhost.as_bytes(), question))).await;
+                News::Learned(questions.into_iter().zip(answers).collect()).into()
+            });
+        }
+    }
+
+    /// Returns whether the answers to [`Client::learn_rights`] are still awaited. They come by mail.
+    pub fn is_learning(&self) -> bool {
+        self.external.as_ref().is_some_and(|external| external.learned.is_none())
+    }
+
     /// Asks the back end about what a recheck has taken for granted. A refusal causes another recheck.
     pub(super) fn ask_doubts(&mut self) {
         let Some(external) = self.external.as_mut().filter(|external| !external.doubts.is_empty()) else { return };
@@ -115,6 +149,7 @@ impl Client {
             unanswered: Vec::new(),
             is_rechecking: false,
             doubts: Vec::new(),
+            learned: Some(Vec::new()),
             drawn_name: None,
             claimed,
             number: self.rights_version,
@@ -167,6 +202,13 @@ impl Client {
                 self.end_login(user);
             }
             News::Secret(login) => self.secret_checked(login),
+            News::Password(Ok(())) => self.renew_rights(&ShortStr::EMPTY),
+            News::Password(Err(error)) => self.refuse_secret(&error),
+            News::Learned(answers) => {
+                if let Some(external) = &mut self.external {
+                    external.learned = Some(answers);
+                }
+            }
             News::Vhost(vhost) => self.open(&vhost, self.tuning),
             News::Changed(number, change) => self.login_changed(number, change),
         }
@@ -186,14 +228,16 @@ impl Client {
                 self.emit(ClientEvent::RightsChanged);
                 self.emit(ClientEvent::SecretUpdated);
             }
-            Err(error) => {
-                let reason = error.to_string();
-                warn!(user, connection, reason, "new secret refused");
-                audit::login_refused(&self.who(), "update-secret", &reason);
-                metrics::client_error();
-                self.emit(ClientEvent::SecretRefused(None));
-            }
+            Err(error) => self.refuse_secret(&error),
         }
+    }
+
+    fn refuse_secret(&mut self, error: &LoginError) {
+        let (user, reason) = (self.user_name().to_string_lossy(), error.to_string());
+        warn!(user, connection = self.id.serial, reason, "new secret refused");
+        audit::login_refused(&self.who(), "update-secret", &reason);
+        metrics::client_error();
+        self.emit(ClientEvent::SecretRefused(None));
     }
 
     fn login_changed(&mut self, number: u64, change: Change) {

@@ -162,6 +162,10 @@ impl Client {
         if password.is_empty() {
             return self.end_login(Err(LoginError::EmptyPassword));
         }
+        let is_local = self.peer.ip().to_canonical().is_loopback() && !self.is_relayed;
+        if let Err(why) = self.services.refuse_default_password(&password, is_local) {
+            return self.end_login(Err(why));
+        }
         let credentials = Credentials { user, password };
         let backends = &self.services.security().backends;
         if backends.takes(&credentials) || (credentials.user.is_empty() && !backends.is_empty()) {
@@ -217,7 +221,7 @@ impl Client {
     pub(super) fn end_login(&mut self, verdict: Result<User, LoginError>) {
         let Some(login) = self.login.take() else { return };
         let Login { client_properties, claimed, .. } = *login;
-        let is_refused = |user: &User| self.is_browser && self.services.config().loopback_users.0.contains(&user.name);
+        let is_refused = |user: &User| self.is_relayed && self.services.config().loopback_users.0.contains(&user.name);
         match verdict.and_then(|user| if is_refused(&user) { Err(LoginError::NotLocal(user.name)) } else { Ok(user) }) {
             Ok(user) => {
                 self.authorize_by_backend(&user.name);

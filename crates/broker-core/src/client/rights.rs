@@ -38,10 +38,16 @@ impl Client {
         self.lacks(Access::Read, Kind::Exchange, exchange) || self.lacks(Access::Write, Kind::Queue, queue)
     }
 
-    /// A back end is not asked, so its users lack nothing here.
+    /// A back end's service is not asked here: see [`Client::learn_rights`].
     fn lacks(&self, access: Access, kind: Kind, name: &ShortStr) -> bool {
-        if self.external.is_some() || self.has_all_rights {
+        if self.has_all_rights {
             return false;
+        }
+        if let Some(external) = self.external.as_ref().filter(|external| !external.identity.has_internal_rights()) {
+            let question = Question::resource(access, kind, name);
+            let learned = || external.learned.iter().flatten().find(|(known, _)| *known == question).map(|it| it.1);
+            let known = external.identity.allows(self.vhost.as_bytes(), &question, self.variables().hosts);
+            return known.or_else(learned) == Some(false);
         }
         let grants = self.services.grants(&self.user_name(), &self.vhost, self.variables().hosts);
         !grants.is_some_and(|grants| grants.allows(access, kind, name.as_bytes()))
@@ -58,11 +64,18 @@ impl Client {
     /// Refuses with 403 unless the user may do that.
     pub(crate) fn check(&mut self, access: Access, kind: Kind, name: &ShortStr) -> Result<(), Failure> {
         if self.allows(access, kind, name) {
-            return Ok(());
+            return self.check_events(access, kind, name);
         }
         let text = text::access_refused(access, kind, name.as_bytes(), &self.vhost, &self.user_name());
         let has_expired = self.external.as_ref().is_some_and(|external| external.has_expired);
         Err(Failure::access_refused(if has_expired { text + ": the token has expired" } else { text }))
+    }
+
+    fn check_events(&self, access: Access, kind: Kind, name: &ShortStr) -> Result<(), Failure> {
+        match names::events_refusal(&self.vhost, access, kind, name) {
+            Some(text) if !self.has_all_rights && !self.monitors() => Err(Failure::access_refused(text)),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Refuses with 403 unless the user may do anything with it.

@@ -108,12 +108,26 @@ impl Client {
         Ok(QueueUser { connection: Some(self.id), is_administrator })
     }
 
+    /// Returns whether it is an administrator, or acts for the node itself.
+    pub(crate) fn administers(&self) -> bool {
+        self.has_all_rights || self.is_administrator()
+    }
+
     fn is_administrator(&self) -> bool {
+        self.has_any_tag(&["administrator"])
+    }
+
+    /// Returns whether the user may learn of all tenants.
+    pub(super) fn monitors(&self) -> bool {
+        self.has_any_tag(&["administrator", "monitoring"])
+    }
+
+    fn has_any_tag(&self, wanted: &[&str]) -> bool {
         let tags = match &self.external {
             Some(external) => Some(self.services.tags_of(&external.identity)),
             None => self.services.metadata().read().user(self.user_name().as_bytes()).map(|user| user.tags.clone()),
         };
-        tags.iter().flatten().any(|tag| tag == "administrator")
+        tags.iter().flatten().any(|tag| wanted.iter().any(|wanted| tag == *wanted))
     }
 
     /// Does as [`Client::check_readable`] before a subscription is resumed or replaced. Its owner may replace it after losing its topic.

@@ -1,5 +1,7 @@
 //! Which virtual host a client enters, and what it may do there when its secret is renewed.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use tracing::info;
 use types::ShortStr;
@@ -51,9 +53,27 @@ impl Client {
     /// Replaces the client's secret, and looks up its rights anew. As in RabbitMQ, the secret of an internal user is
     /// not checked: it was only needed to log in.
     pub fn update_secret(&mut self, secret: Bytes, reason: &ShortStr) {
-        if self.ask_about_secret(secret) {
+        if !self.ask_about_secret(secret) {
+            self.renew_rights(reason);
+        }
+    }
+
+    /// Does as [`Client::update_secret`] for a protocol in which the client logs in again, so a password has to be right.
+    pub fn log_in_again(&mut self, secret: Bytes) {
+        if self.ask_about_secret(secret.clone()) {
             return;
         }
+        let (services, from, protocol) = (Arc::clone(&self.services), self.peer.ip(), self.protocol.counted_as);
+        let attempt = services.attempt(self.user_name(), secret, from);
+        self.mail_later(async move {
+            let (name, stored) = (attempt.user.clone(), attempt.stored.clone());
+            let verdict = services.logins().checked(attempt, protocol).await;
+            News::Password(services.admit_checked(&name, stored.as_ref(), from, verdict).map(drop)).into()
+        });
+    }
+
+    /// Looks up the rights of an internal user anew.
+    pub(super) fn renew_rights(&mut self, reason: &ShortStr) {
         let name = self.user_name();
         let user = {
             let machine = self.services.metadata().read();
@@ -83,17 +103,19 @@ impl Client {
         if !self.has_all_rights {
             self.check_node_limit()?;
         }
-        {
-            let machine = self.services.metadata().read();
-            let Some(found) = machine.vhost(vhost.as_bytes()) else {
-                return Err(Failure::not_allowed(format!("vhost {vhost} not found")));
-            };
-            if self.has_all_rights {
-                return Ok(());
-            }
-            self.check_vhost_limit(found)?;
-            self.check_user_limit(&machine)?;
+        // Nothing tells a stranger whether the virtual host exists, or how full it is.
+        let is_there = self.services.metadata().read().vhost(vhost.as_bytes()).is_some();
+        if is_there || !self.monitors() {
+            self.check_vhost_access(vhost)?;
         }
-        self.check_vhost_access(vhost)
+        let machine = self.services.metadata().read();
+        let Some(found) = machine.vhost(vhost.as_bytes()) else {
+            return Err(Failure::not_allowed(format!("vhost {vhost} not found")));
+        };
+        if self.has_all_rights {
+            return Ok(());
+        }
+        self.check_vhost_limit(found)?;
+        self.check_user_limit(&machine)
     }
 }

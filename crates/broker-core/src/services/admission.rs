@@ -19,6 +19,17 @@ impl Services {
         Attempt { from, user, password, stored }
     }
 
+    /// Refuses the default password from another machine, whoever claims it.
+    ///
+    /// # Errors
+    /// The reason for the log.
+    pub(crate) fn refuse_default_password(&self, password: &[u8], is_local: bool) -> Result<(), LoginError> {
+        if !is_local && self.config().loopback_users.has_password(password) {
+            return Err(LoginError::DefaultPassword);
+        }
+        Ok(())
+    }
+
     /// Returns the user who has shown who they are, if there is such a user and may come from that address.
     ///
     /// # Errors

@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use auth::Credentials;
 use bytes::Bytes;
-use identity::{Identity, Login, SuspectLogins};
+use identity::{Identity, Login, Question, SuspectLogins};
 use metadata::{Command, Machine, PutGlobalParameter, senders::DOUBTS};
 use origin::Authority;
 use telemetry::TaskKind;
@@ -146,6 +146,10 @@ pub(crate) enum News {
     Login(Result<Admitted, LoginError>),
     /// Its new secret is checked.
     Secret(Result<Login, LoginError>),
+    /// The password with which an internal user has logged in again is checked.
+    Password(Result<(), LoginError>),
+    /// These rights are known now, although the back end's cache may keep a refusal only for a moment.
+    Learned(Vec<(Question, bool)>),
     /// It is known now whether the user may enter this virtual host.
     Vhost(ShortStr),
     /// The login with this number has changed.

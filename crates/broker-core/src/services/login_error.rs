@@ -18,6 +18,8 @@ pub(crate) enum LoginError {
     NoSuchUser(ShortStr),
     #[error("user '{0}' can only connect via localhost")]
     NotLocal(ShortStr),
+    #[error("the default password works only via localhost: give the user another one")]
+    DefaultPassword,
     #[error("the password is empty, which is never accepted")]
     EmptyPassword,
     #[error("user '{0}' has no password and can only log in with a certificate")]

@@ -7,7 +7,7 @@
 //! consulted in the pool, where every miss costs a hash (ADR 0077).
 
 mod cache;
-mod envelope;
+pub(crate) mod envelope;
 mod guesses;
 mod pool;
 mod recent;

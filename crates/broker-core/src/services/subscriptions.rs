@@ -6,6 +6,7 @@ use metadata::{BindingCursor, Destination, Event, Machine, Queue, subscriptions}
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{Services, access::enclosing_user, mailbox::Mail};
+use crate::names::{EVENT_EXCHANGE, EVENT_VHOST};
 
 /// The bindings that are checked in one step, which takes less than a millisecond.
 pub(crate) const PAGE_BINDINGS: usize = 128;
@@ -55,12 +56,20 @@ impl Services {
         }
         let (machine, vhost) = (self.metadata().read(), reader.vhost.as_bytes());
         let Some(queue) = machine.queue(vhost, name.as_bytes()) else { return RightsPage { questions, next: None } };
+        let destination = Destination::Queue(queue.id);
+        // Whoever has made the binding: it may be older than the rule, or than the withdrawal of a tag.
+        if from.is_none()
+            && *reader.vhost == EVENT_VHOST
+            && machine.bindings_between(vhost, &EVENT_EXCHANGE, &destination).next().is_some()
+        {
+            questions.push(Question::resource(Access::Read, Kind::Exchange, &EVENT_EXCHANGE));
+        }
         let is_subscription = queue.owner.is_some() || queue.is_named_subscription();
         let has_topic_rules = reader.is_external || machine.has_topic_permissions(reader.user.as_bytes(), vhost);
         if !is_subscription && (!has_topic_rules || wanted == Bindings::OfOthers) {
             return RightsPage { questions, next: None };
         }
-        let from = from.unwrap_or_else(|| BindingCursor::first(Destination::Queue(queue.id)));
+        let from = from.unwrap_or_else(|| BindingCursor::first(destination));
         let mut bindings = machine.bindings_at(vhost, &from);
         let mut last_source = None;
         let defined = self.defined_binding(&queue.name, &queue.arguments).filter(|_| queue.owner.is_none());
@@ -117,7 +126,7 @@ impl Services {
 
     /// Has the consumers that a change of metadata concerns check their rights again.
     pub(crate) fn recheck_readers(&self, machine: &Machine, event: &Event) {
-        if let Event::PermissionsChanged { user, .. } = event {
+        if let Event::PermissionsChanged { user, .. } | Event::UserChanged { user } = event {
             self.registry().post_to(|entry| entry.user.as_ref() == Some(user), || Mail::RightsChanged);
         } else if let Event::TopicPermissionsChanged { user, .. } = event {
             // They also decide how the names below this one are spelled. The lengths rule out most names cheaply.

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use metadata::{Destination, Event, ExchangeKind, Machine};
 use parking_lot::{RwLock, RwLockReadGuard};
 use routing::{HopLimit, NewExchange, QueueRef, Table};
+use types::ShortStr;
 
 use crate::message::route::routing_kind;
 
@@ -62,7 +63,7 @@ fn apply_one(table: &mut Table, event: &Event) {
                     delayed: *kind == ExchangeKind::DelayedMessage,
                     internal: *internal,
                     history: history.map(|(queue, group)| QueueRef { queue, group }),
-                    alternate: alternate.clone(),
+                    alternate: usable(vhost, name, alternate.clone()),
                     arguments,
                 },
             );
@@ -71,7 +72,7 @@ fn apply_one(table: &mut Table, event: &Event) {
             }
         }
         Event::ExchangeChanged { vhost, name, alternate } => {
-            table.set_alternate(vhost, name, alternate.clone());
+            table.set_alternate(vhost, name, usable(vhost, name, alternate.clone()));
         }
         Event::ExchangeDeleted { vhost, name } => drop(table.delete_exchange(vhost, name)),
         Event::QueueDeclared { vhost, name, queue, group } => drop(table.declare_queue(vhost, name, *queue, *group)),
@@ -127,7 +128,7 @@ fn from_machine(machine: &Machine) -> Table {
                     delayed: exchange.kind == ExchangeKind::DelayedMessage,
                     internal: exchange.internal,
                     history: history.map(|queue| QueueRef { queue: queue.id, group: queue.group }),
-                    alternate: machine.effective_exchange(exchange).alternate,
+                    alternate: usable(vhost, &exchange.name, machine.effective_exchange(exchange).alternate),
                     arguments: &exchange.arguments,
                 },
             );
@@ -158,4 +159,9 @@ fn routing_destination(destination: &Destination) -> routing::Destination<'_> {
         Destination::Queue(queue) => routing::Destination::Queue(*queue),
         Destination::Exchange(name) => routing::Destination::Exchange(name),
     }
+}
+
+/// Returns an exchange's alternate, unless a policy would divert the events of all tenants by it.
+fn usable(vhost: &ShortStr, exchange: &ShortStr, alternate: Option<ShortStr>) -> Option<ShortStr> {
+    alternate.filter(|_| !crate::names::is_event_exchange(vhost, exchange))
 }

@@ -121,14 +121,28 @@ impl Session {
             self.claim_later(cx, caller, asked);
             return Ok(());
         }
+        if let StateCall::Claim(claim) = &*asked.call {
+            match &answer {
+                // Only a user of the cluster's own is known to be gone.
+                Answer::Reply(Reply::Refused(Refusal::ExclusiveUse))
+                    if !self.is_owner_gone() && cx.shared.client.services.security().backends.is_empty() =>
+                {
+                    return self.ask_for_owner(cx, caller, claim.id.clone(), asked);
+                }
+                Answer::Reply(Reply::Clients(page)) if self.note_owner(&cx.shared.client, &claim.id, page) => {
+                    return self.state_call_again(cx, caller, asked);
+                }
+                _ => {}
+            }
+        }
         let response = match (*asked.call, answer) {
             (_, Answer::Reply(Reply::Refused(Refusal::TooManyNames))) => {
                 let queue = failure::queue(&STATE_QUEUE, &cx.shared.client.vhost);
                 return Err(Failure::not_allowed(format!("{queue} has no room for more session state")));
             }
-            (StateCall::Claim(claim), Answer::Reply(Reply::Refused(Refusal::ExclusiveUse))) => {
+            (StateCall::Claim(claim), Answer::Reply(Reply::Refused(Refusal::ExclusiveUse) | Reply::Clients(_))) => {
                 return Err(Failure::access_refused(format!(
-                    "the session of client id '{}' belongs to another user",
+                    "the session of client id '{}' belongs to another user: use another id, or discard that session",
                     claim.id
                 )));
             }
@@ -176,7 +190,8 @@ impl Session {
     /// Attaches the owner, and returns the command that has to follow in the same chunk.
     fn claim(&mut self, shared: &mut Shared, place: Place, claim: &Claim) -> Result<KeyedCommand, Failure> {
         queues::check_claim(&mut shared.client, claim)?;
-        let handover = queues::handover(&mut shared.client, claim)?;
+        let handover =
+            if self.is_owner_gone() { queues::handover(&mut shared.client, claim)? } else { queue::Handover::Refuse };
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
         // The queue's declarer may not have come that far. Stale metadata could bring back a deleted one.
         let metadata = shared.client.services.metadata();

@@ -27,6 +27,8 @@ const GROUP_COLUMNS: [(&str, &str); 4] =
 pub(crate) enum Cluster {
     /// Shows nodes, Raft groups, and any membership change in progress
     Status,
+    /// Prints the cluster secret, which a node on another machine needs to join
+    Secret,
     /// Shows the progress of a joining node, which was started with an empty data directory and cluster.seeds
     Join {
         /// The node's name
@@ -91,6 +93,7 @@ pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<
         |path: &str, fields: &[&str]| Ok(output::list(output::items(&client.get(path)?), &columns(fields), format));
     match command {
         Cluster::Status => status(&client.get("cluster")?, format),
+        Cluster::Secret => secret(&client.get("cluster/secret")?, format),
         Cluster::Join { name } => joining(&client.get("cluster")?, name),
         Cluster::Decommission { name, force } => order(name, "decommission", json!({ "force": force })),
         Cluster::Forget { name } => order(name, "forget", json!({})),
@@ -114,6 +117,14 @@ pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<
 
 fn answer(document: &Value) -> Result<String> {
     Ok(output::text(&document["answer"]) + "\n")
+}
+
+/// Prints the secret alone, so that it can be redirected into a file.
+fn secret(document: &Value, format: Format) -> Result<String> {
+    if format == Format::Json {
+        return Ok(serde_json::to_string_pretty(document)? + "\n");
+    }
+    Ok(output::text(&document["secret"]) + "\n")
 }
 
 fn status(cluster: &Value, format: Format) -> Result<String> {

@@ -16,7 +16,8 @@ use crate::{
 };
 
 /// The tags that grant rights. Others are allowed, as in RabbitMQ.
-const TAGS: [&str; 6] = ["administrator", "monitoring", "policymaker", "management", "impersonator", "quorate-backup"];
+const TAGS: [&str; 7] =
+    ["administrator", "monitoring", "policymaker", "management", "impersonator", "protected", "quorate-backup"];
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Users {
@@ -44,7 +45,7 @@ pub(crate) enum Users {
         #[command(flatten)]
         password: Password,
     },
-    /// Sets the tags of a user: administrator, monitoring, policymaker, management, impersonator, quorate-backup
+    /// Sets the tags of a user: administrator, monitoring, policymaker, management, impersonator, protected, quorate-backup
     Tags {
         /// The user's name
         name: String,

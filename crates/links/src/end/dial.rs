@@ -76,7 +76,7 @@ async fn allowed_addresses(link: &Link, uri: &Uri) -> Result<Vec<SocketAddr>, Er
     }
     // A link must not let a remote user log in as one who may only connect from this machine.
     let is_loopback_user = match &uri.login {
-        Login::Plain { user, .. } => broker.config().loopback_users.0.iter().any(|name| name == &**user),
+        Login::Plain { user, password } => broker.config().loopback_users.has_login(user.as_ref(), password.as_ref()),
         Login::Default => true,
         Login::External => false,
     };

@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use axum::{
     extract::{ConnectInfo, FromRequestParts, Path, Request, State},
-    http::{Method, StatusCode, request::Parts},
+    http::{Method, StatusCode, header, request::Parts},
     middleware::Next,
 };
 
 use super::{
-    caller::{Caller, NOT_THEIRS},
+    caller::{Caller, NOT_THEIRS, is_same},
     path::{name, open_parts, route_of},
 };
 use crate::{
     app::App,
-    listener::Peer,
-    login_methods::MetricsPort,
+    listener::{Peer, local::is_local},
+    login_methods::{MetricsPort, SeesNames},
     outcome::{Failure, Outcome},
     route_table::{Access, Rule},
 };
@@ -26,8 +26,13 @@ pub(super) async fn around(
     mut request: Request,
     next: Next,
 ) -> Outcome {
-    if rule.is_metrics && app.login_methods.guards_metrics && request.extensions().get::<MetricsPort>().is_none() {
+    if rule.is_metrics && opens_metrics(&app, &request) {
+        rule.access = Access::Everybody;
+        request.extensions_mut().insert(SeesNames);
+    } else if rule.is_metrics && request.headers().contains_key(header::AUTHORIZATION) {
+        // A scraper with a wrong login must not get the totals instead, or its alerts would silently lack series.
         rule.access = Access::Monitoring;
+        request.extensions_mut().insert(SeesNames);
     }
     request.extensions_mut().insert(rule);
     if rule.access == Access::Everybody {
@@ -50,6 +55,16 @@ pub(super) async fn around(
         peer.authenticated();
     }
     Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+/// Returns whether a request sees all metrics without a user's login.
+fn opens_metrics(app: &App, request: &Request) -> bool {
+    let (headers, extensions, token) = (request.headers(), request.extensions(), &app.login_methods.metrics_token);
+    let sent = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+    let bearer = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, sent)| sent.trim());
+    app.login_methods.public_metrics
+        || (extensions.get::<MetricsPort>().is_some() && is_local(headers, extensions))
+        || (!token.is_empty() && bearer.is_some_and(|sent| is_same(sent.as_bytes(), token.as_bytes())))
 }
 
 /// Keeps users from administering a node that may not know of their deletion. Its token does not depend on the cluster.

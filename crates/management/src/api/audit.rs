@@ -20,6 +20,9 @@ use crate::outcome::{Outcome, Reason};
 /// What is asked with a body, and changes nothing.
 const QUESTIONS: [&str; 4] = ["/api/login", "/api/quorate/trace", "/api/quorate/may", "/api/quorate/policies/preview"];
 
+/// Whoever has read it can join the cluster, even after losing the login.
+const CLUSTER_SECRET: &str = "/api/cluster/secret";
+
 /// A follower sends it every few seconds, after the request for a round, which is in the log.
 const STORED_ROUND: &str = "PUT /api/quorate/backup/follower";
 
@@ -51,7 +54,8 @@ pub(super) fn with_detail(outcome: Outcome, detail: String) -> Outcome {
 pub(super) async fn around(mut request: Request, next: Next) -> Response {
     let sender = Sender::default();
     request.extensions_mut().insert(sender.clone());
-    let is_change = !request.method().is_safe() && !QUESTIONS.contains(&request.uri().path());
+    let path = request.uri().path();
+    let is_change = (!request.method().is_safe() && !QUESTIONS.contains(&path)) || path == CLUSTER_SECRET;
     // As it was sent: names are still encoded there, so that they cannot be taken for something else.
     let action = format!("{} {}", request.method(), without_secret(request.uri().path()));
     let response = next.run(request).await;

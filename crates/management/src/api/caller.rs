@@ -21,7 +21,12 @@ use telemetry::audit::{self, Who};
 use types::ShortStr;
 
 use super::{audit::note_sender, foreign::is_foreign};
-use crate::{app::App, listener::Peer, outcome::Failure, route_table::Access};
+use crate::{
+    app::App,
+    listener::{Peer, local::is_local},
+    outcome::Failure,
+    route_table::Access,
+};
 
 /// The reason that `/health/ready` gives, too.
 const NOT_SET_UP: &str = "the cluster is not set up yet";
@@ -160,7 +165,7 @@ impl Caller {
     /// Checks that a vhost exists and that the caller may see what is in it.
     ///
     /// # Errors
-    /// 404 when there is no such vhost, 401 when the caller may not.
+    /// 401 when the caller may not. 404 when there is no such vhost, unless that would tell the caller which there are.
     pub(crate) fn enters(&self, app: &App, vhost: &str) -> Result<(), Failure> {
         self.is_let_in(app, vhost, Self::sees)
     }
@@ -175,7 +180,7 @@ impl Caller {
 
     fn is_let_in(&self, app: &App, vhost: &str, may: impl Fn(&Self, &Machine, &[u8]) -> bool) -> Result<(), Failure> {
         let machine = app.broker.read_metadata();
-        if machine.vhost(vhost.as_bytes()).is_none() {
+        if self.sees_all() && machine.vhost(vhost.as_bytes()).is_none() {
             return Err(Failure::not_found());
         }
         if may(self, &machine, vhost.as_bytes()) {
@@ -228,6 +233,12 @@ impl Caller {
             // The response is that of a wrong password, so it does not name the users that may have one.
             return Err(refused());
         }
+        let is_relayed = || peer.ip().to_canonical().is_loopback() && !is_local(&parts.headers, &parts.extensions);
+        if app.broker.config().loopback_users.has_login(name, password) && is_relayed() {
+            let why = "this login works only via localhost, and not through a proxy or under another host name";
+            log_refusal(name, peer, mechanism, why);
+            return Err(refused());
+        }
         let user = match app.broker.log_in_by_chain(name, password, peer.ip()).await {
             Ok(user) => user,
             // A node knows no users before the cluster has its first one, or while it has not copied the metadata.
@@ -261,7 +272,7 @@ fn log_refusal(name: &[u8], peer: SocketAddr, mechanism: &str, reason: &str) {
 }
 
 /// Compares two texts in a time that does not show where they differ.
-fn is_same(one: &[u8], two: &[u8]) -> bool {
+pub(super) fn is_same(one: &[u8], two: &[u8]) -> bool {
     one.ct_eq(two).into()
 }
 

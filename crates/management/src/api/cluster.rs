@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::json;
 use types::GroupId;
 
-use super::{body::Json, shards};
+use super::{body::Json, disks::replication, shards};
 use crate::{
     app::App,
     outcome::{Failure, Outcome, found},
@@ -35,6 +35,8 @@ pub(super) fn routes() -> Routes {
     Routes::new("Cluster")
         .at("/cluster")
         .get(Monitoring, "Shows the nodes, the Raft groups, and any pending membership or placement change", status)
+        .at("/cluster/secret")
+        .get(Administrator, "Shows the cluster secret, which a new node needs", secret)
         .at("/cluster/nodes/{node}/{order}")
         .post(
             Administrator,
@@ -54,6 +56,13 @@ pub(super) fn routes() -> Routes {
 
 pub(crate) async fn status(State(app): State<App>) -> Outcome {
     found(&app.cluster())
+}
+
+async fn secret(State(app): State<App>) -> Outcome {
+    let none = "this node uses no cluster secret, because of its peer_tls.mode";
+    let secrets = replication(&app)?.secrets().ok_or_else(|| Failure::bad_request(none))?;
+    let not_yet = "the nodes have no cluster secret yet: they agree on one when all are upgraded";
+    found(&json!({ "secret": secrets.first().ok_or_else(|| Failure::bad_request(not_yet))? }))
 }
 
 pub(crate) async fn order(

@@ -40,9 +40,10 @@ pub(super) fn routes() -> Routes {
         .put(Access::Administrator, "Sets `max-connections`, `max-queues` or a quota of a virtual host", put_vhost)
         .delete(Access::Administrator, "Removes a limit of a virtual host", clear_vhost)
         .at("/user-limits")
-        .get(Access::User, "Lists the limits of all users", user_list)
+        .get(Access::User, "Lists the caller's limits, or those of all users for monitoring users", user_list)
         .at("/user-limits/{user}")
-        .get(Access::User, "Shows the limits of a user", of_user)
+        .get(Access::Monitoring, "Shows the limits of a user; also open to that user", of_user)
+        .or_named_user()
         .at("/user-limits/{user}/{name}")
         .put(Access::Administrator, "Sets `max-connections`, `max-channels` or a quota of a user", put_user)
         .delete(Access::Administrator, "Removes a limit of a user", clear_user)
@@ -77,8 +78,10 @@ pub(crate) async fn clear_vhost(State(app): State<App>, Path((vhost, limit)): Na
     set_vhost(&app, &vhost, &limit, None).await
 }
 
-pub(crate) async fn user_list(State(app): State<App>, query: ListQuery) -> Outcome {
-    query.answer_whole(app.broker.read_metadata().users().filter_map(user_view).collect())
+pub(crate) async fn user_list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
+    let machine = app.broker.read_metadata();
+    let known = machine.users().filter(|user| caller.sees_all() || caller.user.as_ref() == Some(&user.name));
+    query.answer_whole(known.filter_map(user_view).collect())
 }
 
 pub(crate) async fn of_user(State(app): State<App>, Path(name): Path<String>) -> Outcome {

@@ -61,7 +61,9 @@ pub(crate) async fn may(State(app): State<App>, caller: Caller, Body(asked): Bod
     let (name, key) = (short("the name", name)?, short("the routing key", &asked.routing_key)?);
     let machine = app.broker.read_metadata();
     let known = machine.user(user.as_bytes()).ok_or_else(Failure::not_found)?;
-    machine.vhost(vhost.as_bytes()).ok_or_else(Failure::not_found)?;
+    if caller.sees_all() {
+        machine.vhost(vhost.as_bytes()).ok_or_else(Failure::not_found)?;
+    }
     found(&answer(&machine, known, &vhost, asked.kind, (&name, &key)))
 }
 
@@ -113,6 +115,10 @@ fn on_name(
     let who = auth::Variables { username: user.name.as_bytes(), vhost: vhost.as_bytes(), hosts: &[] };
     let grants = Grants::of(&PatternCache::new(), &who, [&patterns.configure, &patterns.write, &patterns.read]);
     let allowed = grants.allows(access, kind, name.as_bytes());
+    let monitors = user.tags.iter().any(|tag| *tag == "monitoring" || *tag == "administrator");
+    if let Some(text) = broker_core::events_refusal(vhost, access, kind, name).filter(|_| allowed && !monitors) {
+        return Verdict { allowed: false, pattern: None, text };
+    }
     let name = if kind == Kind::Exchange && name.is_empty() { "amq.default".to_owned() } else { name.to_string() };
     Verdict { allowed, pattern: Some(pattern.clone()), text: compared(pattern, &name, allowed) }
 }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use types::ShortStr;
 
-use super::{body::Body, caller::Caller, parameters::parsed};
+use super::{body::Body, caller::Caller, clients, parameters::parsed};
 use crate::{
     app::App,
     json::merge,
@@ -30,7 +30,7 @@ pub(crate) struct Named {
 pub(super) fn routes() -> Routes {
     Routes::new("Nodes")
         .at("/overview")
-        .get(User, "Shows the product, its version, object counts and alarms", overview)
+        .get(User, "Shows the product, its version, counts and alarms; without the tag `monitoring`, counts only what the caller sees", overview)
         .at("/whoami")
         .get(User, "Shows the current user and their tags", whoami)
         .at("/quorate/replicas")
@@ -43,6 +43,11 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn overview(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
+    let figures = if caller.sees_all() {
+        Overview { object_totals: object_totals(&app), ..app.statistics.overview(&query.ranges) }
+    } else {
+        figures_of_tenant(&app, &caller, &query).await
+    };
     let product = app.view.product();
     let cluster = app.view.cluster();
     // Where the others listen is the business of those who run the cluster.
@@ -63,8 +68,7 @@ async fn overview(State(app): State<App>, caller: Caller, query: ListQuery) -> O
         alarms: app.view.alarms(),
         contexts: listeners.iter().filter_map(context).collect(),
         listeners,
-        object_totals: object_totals(&app),
-        ..app.statistics.overview(&query.ranges)
+        ..figures
     };
     let mut view = constants();
     merge(&mut view, json!(overview));
@@ -89,6 +93,21 @@ fn object_totals(app: &App) -> ObjectTotals {
     let [connections, channels, consumers] = clients;
     let counts = app.broker.read_metadata().counts();
     ObjectTotals { connections, channels, consumers, queues: counts.queues, exchanges: counts.exchanges }
+}
+
+/// Counts the caller's own clients, and what is in the virtual hosts in which it has permissions.
+async fn figures_of_tenant(app: &App, caller: &Caller, query: &ListQuery) -> Overview {
+    let [connections, channels, consumers] = clients::counts(app, caller).await;
+    let mut object_totals = ObjectTotals { connections, channels, consumers, ..ObjectTotals::default() };
+    let mut vhosts = Vec::new();
+    let machine = app.broker.read_metadata();
+    for vhost in machine.vhosts().map(|vhost| &vhost.name).filter(|vhost| caller.sees(&machine, vhost.as_bytes())) {
+        object_totals.queues += machine.queues_in_vhost(vhost.as_bytes()).count();
+        object_totals.exchanges += machine.exchanges(vhost.as_bytes()).count();
+        vhosts.push(vhost.to_string());
+    }
+    drop(machine);
+    Overview { object_totals, ..app.statistics.overview_of(&vhosts, &query.ranges) }
 }
 
 pub(crate) async fn whoami(caller: Caller) -> Outcome {

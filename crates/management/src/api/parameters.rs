@@ -178,19 +178,24 @@ async fn set_limits(app: &App, caller: &Caller, vhost: &ShortStr, name: &str, va
 }
 
 /// Checks that the caller may change a global parameter. What limits the cluster, and what nodes keep there for themselves,
-/// is for administrators. So are the keys of ZeroMQ clients, each of which logs in as a user.
+/// is for administrators. So are those that concern all tenants.
 fn may_change(caller: &Caller, name: &str) -> Result<(), Failure> {
     let limits = [ClusterLimit::Queues, ClusterLimit::Exchanges, ClusterLimit::Vhosts];
     let own = [HASH, SCRAM_SECRET, CLUSTER_ID];
-    if own.contains(&name) || name.starts_with("zeromq_key_") || limits.iter().any(|limit| limit.as_str() == name) {
+    if own.contains(&name) || names_tenants(name) || limits.iter().any(|limit| limit.as_str() == name) {
         return caller.administrates();
     }
     Ok(())
 }
 
-/// Checks that the caller may see a global parameter: one is a secret.
+/// Checks that the caller may see a global parameter: one is a secret, and some name other tenants.
 fn may_see(caller: &Caller, name: &str) -> Result<(), Failure> {
-    if name == SCRAM_SECRET { caller.administrates() } else { Ok(()) }
+    if name == SCRAM_SECRET || names_tenants(name) { caller.administrates() } else { Ok(()) }
+}
+
+/// The key of a ZeroMQ client logs in as a user, and the maps of MQTT send clients to virtual hosts.
+fn names_tenants(name: &str) -> bool {
+    name.starts_with("zeromq_key_") || matches!(name, "mqtt_default_vhosts" | "mqtt_port_to_vhost_mapping")
 }
 
 pub(crate) async fn global_list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {

@@ -110,6 +110,9 @@ impl Caller {
         (vhost, name): (&ShortStr, &ShortStr),
     ) -> Result<(), Failure> {
         let Some(user) = self.limited() else { return Ok(()) };
+        if let Some(text) = broker_core::events_refusal(vhost, access, kind, name).filter(|_| !self.sees_all()) {
+            return Err(Failure::access_refused(text));
+        }
         match self.deciding() {
             None => app.broker.check_access(user, vhost, access, (kind, name)),
             Some(identity) if identity.find_out(vhost.as_bytes(), &Question::resource(access, kind, name)).await => {

@@ -13,6 +13,7 @@ use types::ShortStr;
 use super::{
     audit::with_detail,
     body::{Body, LenientBool, Whole},
+    caller::Caller,
     limits::unrecognised,
     permissions::Rights,
     vhosts::tags,
@@ -81,8 +82,25 @@ pub(crate) async fn one(State(app): State<App>, Path(user): Path<String>) -> Out
     found_or_not(app.broker.read_metadata().user(user.as_bytes()).map(definitions::user))
 }
 
-pub(crate) async fn put(State(app): State<App>, Path(user): Path<String>, Body(wanted): Body<UserBody>) -> Outcome {
+/// Refuses to change a user with RabbitMQ's tag `protected`. Only the node's token may, which stands for `rabbitmqctl`.
+fn refuse_protected(app: &App, caller: &Caller, user: &ShortStr) -> Result<(), Failure> {
+    let is_protected = app.broker.read_metadata().user(user.as_bytes()).is_some_and(|user| user.has_tag("protected"));
+    if is_protected && caller.user.is_some() {
+        return Err(Failure::bad_request(format!(
+            "user '{user}' has the tag 'protected': change it with quorate ctl on a node, without a login"
+        )));
+    }
+    Ok(())
+}
+
+async fn put(
+    State(app): State<App>,
+    caller: Caller,
+    Path(user): Path<String>,
+    Body(wanted): Body<UserBody>,
+) -> Outcome {
     let user = short("the user's name", &user)?;
+    refuse_protected(&app, &caller, &user)?;
     let tags = match (&wanted.tags, wanted.administrator) {
         (Some(value), _) => tags(value)?,
         (None, Some(LenientBool(true))) => vec![ShortStr::from_static("administrator")],
@@ -109,17 +127,21 @@ pub(crate) async fn put(State(app): State<App>, Path(user): Path<String>, Body(w
     with_detail(with_warnings(answer_put(&reply), &warnings), detail)
 }
 
-pub(crate) async fn delete(State(app): State<App>, Path(user): Path<String>) -> Outcome {
+async fn delete(State(app): State<App>, caller: Caller, Path(user): Path<String>) -> Outcome {
     let user = short("the user's name", &user)?;
+    refuse_protected(&app, &caller, &user)?;
     gone(&app.broker.change(Command::DeleteUser { user }).await?)
 }
 
-/// Deletes several users; those that do not exist are passed over.
-async fn bulk_delete(State(app): State<App>, Body(unwanted): Body<Unwanted>) -> Outcome {
+/// Deletes several users; those that do not exist, or are protected, are passed over.
+async fn bulk_delete(State(app): State<App>, caller: Caller, Body(unwanted): Body<Unwanted>) -> Outcome {
     let mut deleted = Vec::new();
     let mut seen = HashSet::new();
     for name in unwanted.users.iter().filter(|name| seen.insert(*name)) {
         let Ok(user) = ShortStr::copy_from(name) else { continue };
+        if refuse_protected(&app, &caller, &user).is_err() {
+            continue;
+        }
         let reply = app.broker.change(Command::DeleteUser { user }).await?;
         if !matches!(reply, Reply::Done(Change::Unchanged)) {
             deleted.push(name);

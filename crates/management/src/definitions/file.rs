@@ -25,8 +25,8 @@ use tokio::time::Instant;
 use types::ShortStr;
 
 use super::{
-    HASH, ImportError, import_text, link_mode::LinkMode, read_text, run::check_text, source, to_utf8,
-    turn::ImportProgress,
+    HASH, ImportError, Planned, Step, import::Planner, import_text, link_mode::LinkMode, read_text, run::check_text,
+    source, to_utf8, turn::ImportProgress,
 };
 
 /// Pause between two looks at what other nodes do, and between two tries.
@@ -106,6 +106,25 @@ impl Definitions {
         }
         let hash = hex::encode(hash.finalize());
         Ok(Definitions { file, documents, hash: Value::String(hash).to_string() })
+    }
+
+    /// Returns whether the definitions have an administrator, and no user of this name.
+    pub fn replace_administrator(&self, name: &str) -> bool {
+        let documents = self.documents.iter().filter_map(|document| read_text(&document.content).ok());
+        let plans = documents.filter_map(|document| Planner::new(document, None).ok().map(Planner::until_users));
+        let mut has_administrator = false;
+        for Planned { step, .. } in plans.flatten().flat_map(|plan| plan.steps) {
+            let (user, tags) = match &step {
+                Step::User(credentials, tags) => (&credentials.user, tags),
+                Step::Change(command) if let Command::PutUser(put) = &**command => (&put.user, &put.tags),
+                Step::Change(_) | Step::Queue(_) => continue,
+            };
+            if *user == name {
+                return false;
+            }
+            has_administrator |= tags.iter().any(|tag| tag == "administrator");
+        }
+        has_administrator
     }
 
     /// Imports the definitions, when it is this node's turn and they are news.

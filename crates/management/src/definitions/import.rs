@@ -6,7 +6,12 @@ mod sections;
 mod settings;
 mod topology;
 
-use std::{cell::Cell, collections::BTreeMap, iter::Enumerate, mem};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    iter::Enumerate,
+    mem,
+};
 
 use auth::Credentials;
 use metadata::Command;
@@ -17,7 +22,7 @@ use super::{
     Refused,
     document::{Elements, Text},
 };
-use item::{Frame, Item, Result};
+use item::{Frame, Item, Result, Withheld};
 use sections::UnknownKeys;
 
 /// The vhost of items that name none, in a document that does not say which vhost it is from.
@@ -98,6 +103,8 @@ impl Plan {
     }
 }
 
+const TOPIC_PERMISSIONS: &str = "topic_permissions";
+
 /// A function that reads one item of a list.
 type Read = fn(&Item<'_>, &mut Plan) -> Result<()>;
 
@@ -105,8 +112,9 @@ type Read = fn(&Item<'_>, &mut Plan) -> Result<()>;
 const LISTS: [(&str, Read); 10] = [
     ("vhosts", access::vhost),
     ("users", access::user),
+    // They narrow the permissions, which must never be there without them.
+    (TOPIC_PERMISSIONS, access::topic_permissions),
     ("permissions", access::permissions),
-    ("topic_permissions", access::topic_permissions),
     ("global_parameters", settings::global_parameter),
     ("parameters", settings::parameter),
     ("policies", settings::policy),
@@ -114,6 +122,8 @@ const LISTS: [(&str, Read); 10] = [
     ("queues", topology::queue),
     ("bindings", topology::binding),
 ];
+/// How many of the first [`LISTS`] it takes to know the users.
+const USER_LISTS: usize = 2;
 /// How many of the first [`LISTS`] are about the whole cluster, and are skipped by an import into one vhost.
 const CLUSTER_LISTS: usize = 5;
 
@@ -168,6 +178,7 @@ impl<'a> Planner<'a> {
             only,
             home: original.unwrap_or_else(|| ShortStr::from_static(HOME)),
             without_vhost: Cell::new(0),
+            withheld: RefCell::new(Withheld { is_everybody: unknown.has_topics, ..Withheld::default() }),
             is_md5: version.or(newer_version).is_some_and(|version| had_only_md5(&version)),
         };
         Ok(Planner {
@@ -182,12 +193,23 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// Yields the plans up to those of the users, and at most one more.
+    pub(crate) fn until_users(mut self) -> impl Iterator<Item = Plan> {
+        std::iter::from_fn(move || if self.list < USER_LISTS { self.next() } else { None })
+    }
+
     fn read_vhost_settings(&self, plan: &mut Plan) -> Result<()> {
         let (what, mut fields) = (format!("vhost '{}'", self.frame.home), Map::new());
         for (key, text) in self.fields.iter().filter(|(key, _)| VHOST_KEYS.contains(&key.as_str())) {
             fields.insert(key.clone(), text.parse().map_err(|why| refused(&what, &format!("'{key}': {why}")))?);
         }
         access::put_vhost(&Item { what, fields: &fields, frame: &self.frame }, &self.frame.home, plan)
+    }
+
+    /// Refuses a part of a list. If that has topic permissions, nobody can tell whose rights it was to narrow.
+    fn unreadable(&self, list: &str, what: &str, why: &str) -> Refused {
+        self.frame.withheld.borrow_mut().is_everybody |= list == TOPIC_PERMISSIONS;
+        refused(what, why)
     }
 
     /// Reads the next item into the plan; `None` when there is none left.
@@ -199,7 +221,7 @@ impl<'a> Planner<'a> {
                 let items = list.map_or_else(|| Some(Elements::default()), |list| list.items());
                 let Some(items) = items else {
                     self.list += 1;
-                    return Some(Err(refused(key, "they have to be a list")));
+                    return Some(Err(self.unreadable(key, key, "they have to be a list")));
                 };
                 self.items = Some(items.enumerate());
             }
@@ -207,8 +229,8 @@ impl<'a> Planner<'a> {
                 let what = format!("{key}[{at}]");
                 return Some(match text.is_object().then(|| text.parse()) {
                     Some(Ok(Value::Object(fields))) => read(&Item { what, fields: &fields, frame: &self.frame }, plan),
-                    Some(Err(why)) => Err(refused(&what, &why)),
-                    Some(Ok(_)) | None => Err(refused(&what, "it has to be an object")),
+                    Some(Err(why)) => Err(self.unreadable(key, &what, &why)),
+                    Some(Ok(_)) | None => Err(self.unreadable(key, &what, "it has to be an object")),
                 });
             }
             (self.list, self.items) = (self.list + 1, None);

@@ -5,12 +5,13 @@ use std::{collections::BTreeMap, time::Duration};
 use api_documents::{Problem, ProblemObject};
 
 use super::{
-    CERTIFICATE_EXPIRES, CLIENTS_EVICTED, CLIENTS_TURNED_AWAY, CLOCK_OFF, CONNECTIONS_MANY, DEAD_LETTERS_LOST,
-    DISK_DAMAGED, DISK_FILLS, DISK_SLOW, Kind, MEMORY_FILLS, PUBLISHES_REFUSED, REPLICA_FAILED, SCRUB_OVERDUE,
+    CERTIFICATE_EXPIRES, CERTIFICATE_REFUSED, CLIENTS_EVICTED, CLIENTS_TURNED_AWAY, CLOCK_OFF, CONNECTIONS_MANY,
+    DEAD_LETTERS_LOST, DIALLED_BY_OTHER_CLUSTER, DISK_DAMAGED, DISK_FILLS, DISK_SLOW, HANDSHAKE_FAILS, Kind,
+    MEMORY_FILLS, PEER_PORT_OPEN, PUBLISHES_REFUSED, REPLICA_FAILED, SCRUB_OVERDUE, SECOND_CLUSTER, SECRET_UNREADABLE,
     STORE_SET_ASIDE, TRANSACTION_UNFINISHED, trail::Trail,
 };
 use crate::{
-    view::ProcessView,
+    view::{ProcessView, Trouble},
     words::{counted, size, span},
 };
 
@@ -67,6 +68,7 @@ impl Watch {
                 found.push((kind, format!("{verb} {} in the last {}", counted(count, noun), span(window_s))));
             }
         }
+        found.extend(reading.process.troubles.iter().map(of_trouble));
         found.extend(self.of_syncs(reading));
         found.extend(self.of_disk(reading.process));
         let object = ProblemObject::Node { name: reading.node.to_owned() };
@@ -104,6 +106,21 @@ impl Watch {
         let left_s = Duration::try_from_secs_f64(self.disk_room.seconds_left()?).ok()?.as_secs();
         (left_s < 7 * DAY_S)
             .then(|| (DISK_FILLS, format!("will fill its disk in {} at the current rate", span(left_s))))
+    }
+}
+
+fn of_trouble(trouble: &Trouble) -> Finding {
+    match trouble {
+        Trouble::Certificate(why) => (CERTIFICATE_REFUSED, format!("has certificate files that do not work: {why}")),
+        Trouble::SecretFile(why) => (SECRET_UNREADABLE, why.clone()),
+        Trouble::Handshake { node, reason } => (HANDSHAKE_FAILS, format!("cannot connect to node {node}: {reason}")),
+        Trouble::Open => {
+            (PEER_PORT_OPEN, "accepts nodes without the cluster secret until the upgrade is finished".to_owned())
+        }
+        Trouble::Claimed(claim) if claim.stops_service => {
+            (SECOND_CLUSTER, format!("serves no client, because {claim}"))
+        }
+        Trouble::Claimed(claim) => (DIALLED_BY_OTHER_CLUSTER, format!("reports that {claim}")),
     }
 }
 

@@ -6,7 +6,7 @@ use std::{io, sync::Arc, time::Duration};
 use axum::{
     body::Body,
     extract::{Query, State, rejection::QueryRejection},
-    http::{HeaderValue, StatusCode, header},
+    http::{Extensions, HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
@@ -26,7 +26,10 @@ use super::{
     text::Text,
     wanted::MetricSelection,
 };
-use crate::{app::App, budgets::Threads, limit_usage::LimitUsage, outcome::failure, statistics::recorded};
+use crate::{
+    app::App, budgets::Threads, limit_usage::LimitUsage, login_methods::SeesNames, outcome::failure,
+    statistics::recorded,
+};
 
 /// The content type of Prometheus' text format.
 const PROMETHEUS_TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
@@ -46,7 +49,8 @@ pub(crate) async fn recorded(prometheus: PrometheusHandle, threads: Threads) -> 
 }
 
 /// Answers with the metrics of the node as a whole.
-pub(crate) async fn metrics(State(app): State<App>) -> Response {
+pub(crate) async fn metrics(State(app): State<App>, extensions: Extensions) -> Response {
+    let sees_names = extensions.get::<SeesNames>().is_some();
     made(&Arc::clone(&app.budgets).scrapes, move || {
         app.view.refresh_metrics();
         crate::last_backup::refresh_metrics(&app);
@@ -57,9 +61,9 @@ pub(crate) async fn metrics(State(app): State<App>) -> Response {
             let node = Node::gather(&app, &recorded);
             summary::write_identity(&app, &mut text, "aggregated");
             summary::write_own(&mut text, &node);
-            let in_force = LimitUsage::in_force(&app.broker, |_, _| true);
+            let in_force = LimitUsage::in_force(&app.broker, |_, _| sees_names);
             limits::LIMITS.write(&mut text, "rabbitmq_", &limits::fullest(&in_force));
-            mqtt::MQTT.write(&mut text, "", &mqtt::rows(&app));
+            mqtt::MQTT.write(&mut text, "", &if sees_names { mqtt::rows(&app) } else { mqtt::total(&app) });
             summary::write_global(&mut text, &node);
             summary::write_node(&mut text, "rabbitmq_", &MetricSelection::default(), &node);
             summary::write_sums(&mut text, &node);

@@ -135,11 +135,6 @@ impl At<'_> {
         }
     }
 
-    fn details(&self, places: &[usize], range: Option<Range>) -> Value {
-        let samples = range.map(|range| self.samples(places, range));
-        details(self.rate(places), samples.as_deref())
-    }
-
     fn samples(&self, places: &[usize], range: Range) -> Vec<(u64, u64)> {
         let Tracked { now, changed_at, history, .. } = self.tracked;
         let times = range.times(self.tick * TICK_S).enumerate().filter(|_| self.tick > 0);
@@ -154,12 +149,26 @@ impl At<'_> {
     }
 }
 
+/// Returns the details of a sum over several things. Its samples go back as far as those of all.
+fn details_of_sum(all: &[At<'_>], places: &[usize], range: Option<Range>) -> Value {
+    let add = |sums: Vec<(u64, u64)>, more: Vec<(u64, u64)>| {
+        sums.into_iter().zip(more).map(|((time, sum), (_, more))| (time, sum + more)).collect()
+    };
+    let samples = range.map(|range| all.iter().map(|at| at.samples(places, range)).reduce(add).unwrap_or_default());
+    details(all.iter().fold(0.0, |sum, at| sum + at.rate(places)), samples.as_deref())
+}
+
 /// Returns the fields with their values, each with its details.
 pub(crate) fn counter(at: &At<'_>, range: Option<Range>, fields: &[Field]) -> Map<String, Value> {
+    counter_of_sum(&[*at], range, fields)
+}
+
+/// The same for a sum over several things.
+pub(crate) fn counter_of_sum(all: &[At<'_>], range: Option<Range>, fields: &[Field]) -> Map<String, Value> {
     let mut shown = Map::new();
     for (name, places) in fields {
-        shown.insert((*name).to_owned(), at.value(places).into());
-        shown.insert(format!("{name}_details"), at.details(places, range));
+        shown.insert((*name).to_owned(), all.iter().map(|at| at.value(places)).sum::<u64>().into());
+        shown.insert(format!("{name}_details"), details_of_sum(all, places, range));
     }
     shown
 }
@@ -190,13 +199,27 @@ pub(crate) fn details(rate: f64, samples: Option<&[(u64, u64)]>) -> Value {
 
 /// Returns the numbers of messages with their details.
 pub(crate) fn depths(at: &At<'_>, range: Option<Range>) -> MessageCounts {
+    depths_of_sum(&[*at], range)
+}
+
+/// Returns the messages of several things together.
+pub(crate) fn messages_of_sum(all: &[At<'_>]) -> Messages {
+    let mut sum = Messages::default();
+    for at in all {
+        sum.add(Messages::of(&at.tracked.now));
+    }
+    sum
+}
+
+/// Does as [`depths`], for a sum over several things.
+pub(crate) fn depths_of_sum(all: &[At<'_>], range: Option<Range>) -> MessageCounts {
     let details = MessageCounts {
-        messages_details: Some(at.details(&[READY, UNACKED, SET_ASIDE], range)),
-        messages_ready_details: Some(at.details(&[READY], range)),
-        messages_unacknowledged_details: Some(at.details(&[UNACKED], range)),
+        messages_details: Some(details_of_sum(all, &[READY, UNACKED, SET_ASIDE], range)),
+        messages_ready_details: Some(details_of_sum(all, &[READY], range)),
+        messages_unacknowledged_details: Some(details_of_sum(all, &[UNACKED], range)),
         ..MessageCounts::default()
     };
-    Messages::of(&at.tracked.now).shown_in(details)
+    messages_of_sum(all).shown_in(details)
 }
 
 /// Returns what reads the figure of a field from a queue; `None` when no such field is kept here.

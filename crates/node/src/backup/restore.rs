@@ -16,7 +16,9 @@ use super::{
     promotion, replicas,
     source::{self, Keys},
 };
-use crate::{certificates::Certificates, config::Config, data_dir, keys::Flags, server};
+use crate::{
+    certificates::Certificates, cluster_secret, config::Config, data_dir, keys::Flags, server, state_dir::StateDir,
+};
 
 const PARTIAL: &str = "restore.partial";
 
@@ -41,7 +43,8 @@ pub(crate) struct Restore {
 impl Restore {
     pub(crate) fn run(&self) -> Result<ExitCode> {
         let mut config = Config::load(&self.flags)?;
-        let cluster = server::replication_config(&config, &Certificates::load(&config)?);
+        let cluster =
+            server::replication_config(&config, &Certificates::load(&config, &StateDir::find(&config.node)?)?);
         match (self.obstacle(&config, &cluster)?, &self.only_on) {
             (Some(obstacle), Some(_)) => println!("Nothing is restored: {obstacle}."),
             (Some(obstacle), None) => bail!("{obstacle}. A restore needs stopped nodes with empty data directories"),
@@ -61,7 +64,7 @@ impl Restore {
                 Some(format!("{} has data already", config.node.data_dir.display()))
             }
             _ => {
-                let member = crate::runtime()?.block_on(restore::running_member(cluster.clone()));
+                let member = crate::runtime()?.block_on(restore::running_member(cluster.clone()))?;
                 member.map(|address| format!("the cluster '{}' is running at {address}", cluster.cluster_name))
             }
         })
@@ -86,6 +89,8 @@ impl Restore {
         }
         let totals =
             build(&partial, &mut contents, config, cluster).inspect_err(|_| drop(fs::remove_dir_all(&partial)))?;
+        // Its data format may be old, but the cluster is new.
+        cluster_secret::note_closed(dir)?;
         fs::rename(&partial, damage::store(dir))
             .and_then(|()| folder.sync_all())
             .context("cannot rename the restored store")?;

@@ -12,7 +12,13 @@ use super::{
 
 impl Default for NodeSection {
     fn default() -> Self {
-        NodeSection { name: "node1".to_owned(), data_dir: PathBuf::from("data"), zone: String::new(), threads: 0 }
+        NodeSection {
+            name: "node1".to_owned(),
+            data_dir: PathBuf::from("data"),
+            state_dir: PathBuf::new(),
+            zone: String::new(),
+            threads: 0,
+        }
     }
 }
 
@@ -54,7 +60,7 @@ impl Default for TlsSection {
 impl Default for PeerTlsSection {
     fn default() -> Self {
         let none = PathBuf::new;
-        PeerTlsSection { mode: "off".to_owned(), certificate: none(), key: none(), ca: none(), revoked: Vec::new() }
+        PeerTlsSection { mode: "secret".to_owned(), certificate: none(), key: none(), ca: none(), revoked: Vec::new() }
     }
 }
 
@@ -66,6 +72,9 @@ impl Default for ClusterSection {
             seeds: Vec::new(),
             address: String::new(),
             id: String::new(),
+            secret: String::new(),
+            secret_file: PathBuf::new(),
+            remembered_peers: Vec::new(),
             rejoin: false,
             restored: String::new(),
             hold_upgrade: false,
@@ -138,7 +147,7 @@ impl Default for DefaultsSection {
         DefaultsSection {
             vhost: "/".to_owned(),
             user: guest(),
-            password: guest(),
+            password: auth::DEFAULT_PASSWORD.to_owned(),
             queue_type: String::new(),
             replicas: metadata::Replicas::USUAL.into(),
             loopback_users: vec![guest()],

@@ -30,6 +30,7 @@ impl Config {
         (config.notes, config.first_start_errors) = (notes, findings.errors);
         config.warnings.extend(empty_file.map(|path| format!("{} has no settings", path.display())));
         config.warnings.extend(config.management.warnings());
+        config.warnings.extend(config.secret_warning());
         config.check_names();
         Ok(config)
     }

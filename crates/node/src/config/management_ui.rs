@@ -12,6 +12,7 @@ pub(crate) struct ManagementSection {
     /// Empty: the UI and the API are served at the root only.
     pub path_prefix: String,
     pub public_metrics: bool,
+    pub metrics_token: String,
     pub disable_basic_auth: bool,
     pub basic_auth_users: Vec<String>,
     pub oauth_enabled: bool,
@@ -31,7 +32,8 @@ impl Default for ManagementSection {
     fn default() -> Self {
         ManagementSection {
             path_prefix: String::new(),
-            public_metrics: true,
+            public_metrics: false,
+            metrics_token: String::new(),
             disable_basic_auth: false,
             basic_auth_users: Vec::new(),
             oauth_enabled: false,
@@ -54,7 +56,8 @@ impl ManagementSection {
     pub(crate) fn login_methods(&self, backends: &Chain) -> anyhow::Result<LoginMethods> {
         let mut methods = LoginMethods::default();
         methods.password_users = self.disable_basic_auth.then(|| self.basic_auth_users.clone());
-        methods.guards_metrics = !self.public_metrics;
+        methods.public_metrics = self.public_metrics;
+        self.metrics_token.trim().clone_into(&mut methods.metrics_token);
         if self.oauth_enabled {
             methods.providers = self.providers(backends)?;
             methods.hides_password_form = self.oauth_disable_basic_auth;

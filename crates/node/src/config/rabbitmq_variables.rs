@@ -1,5 +1,5 @@
-//! RabbitMQ's environment variables. Those that name the first user and virtual host apply, unless our own settings
-//! do. The others are reported with the setting that replaces them: they name addresses, directories and node names,
+//! RabbitMQ's environment variables. Those that name the first user and virtual host, and the cookie, apply unless our own
+//! settings do. The others are reported with the setting that replaces them: they name addresses, directories and node names,
 //! which must not change because RabbitMQ's environment happens to be present.
 
 use std::path::Path;
@@ -19,6 +19,9 @@ const VHOST: &str = "defaults.vhost";
 /// The variables that apply, without the prefix, and their settings. With `_FILE`, a variable names a file with the value.
 const APPLIED: [(&str, &str); 3] = [("DEFAULT_USER", USER), ("DEFAULT_PASS", PASSWORD), ("DEFAULT_VHOST", VHOST)];
 
+/// The cookie's variables in the official and in Bitnami's image. They take `_FILE` too.
+const COOKIES: [&str; 2] = ["ERLANG_COOKIE", "ERL_COOKIE"];
+
 /// Settings, and the variables that they replace: RabbitMQ's own, and those of the official and Bitnami's image.
 const REPLACED: &[(&str, &[&str])] = &[
     ("node.name", &["NODENAME", "NODE_NAME"]),
@@ -33,7 +36,7 @@ const REPLACED: &[(&str, &[&str])] = &[
     ("tls.ca", &["SSL_CACERTFILE", "MANAGEMENT_SSL_CACERTFILE"]),
     ("tls.client_certificates", &["SSL_VERIFY", "SSL_FAIL_IF_NO_PEER_CERT"]),
     ("cluster.seeds", &["CLUSTER_NODE_NAME"]),
-    ("peer_tls.mode", &["ERLANG_COOKIE", "ERL_COOKIE"]),
+    ("cluster.secret", &COOKIES),
     ("storage.disk_free_limit_mb", &["DISK_FREE_ABSOLUTE_LIMIT", "DISK_FREE_RELATIVE_LIMIT"]),
     ("memory.high_watermark", &["VM_MEMORY_HIGH_WATERMARK"]),
     ("auth.backends_file", &["ENABLE_LDAP", "LDAP_SERVERS"]),
@@ -70,6 +73,12 @@ pub(super) fn apply(variables: &[(String, String)], settings: &mut Table) -> Fin
     for (name, value) in variables.iter().filter(|(_, value)| !value.trim().is_empty()) {
         let short = name.strip_prefix(PREFIX).unwrap_or(name);
         let file_of = short.strip_suffix("_FILE");
+        if COOKIES.contains(&file_of.unwrap_or(short)) {
+            if !set_secret(settings, if file_of.is_some() { "secret_file" } else { "secret" }, value) {
+                findings.notes.push(format!("{name} is ignored, because the cluster secret is set already"));
+            }
+            continue;
+        }
         let Some((_, setting)) = APPLIED.iter().find(|(known, _)| *known == file_of.unwrap_or(short)) else {
             match advice(short) {
                 Some(advice) => findings.notes.push(format!("{name} is ignored: {advice}")),
@@ -108,6 +117,17 @@ pub(super) fn apply(variables: &[(String, String)], settings: &mut Table) -> Fin
     findings
 }
 
+/// Sets a key of `[cluster]`, unless a secret is given. Returns whether it has.
+fn set_secret(settings: &mut Table, key: &str, value: &str) -> bool {
+    let Value::Table(cluster) = settings.entry("cluster").or_insert_with(|| Table::new().into()) else { return false };
+    let is_free =
+        ["secret", "secret_file"].iter().all(|key| cluster.get(*key).is_none_or(|set| set.as_str() == Some("")));
+    if is_free {
+        cluster.insert(key.to_owned(), without_line_end(value).into());
+    }
+    is_free
+}
+
 /// Returns a warning if the first user cannot log in as expected. A password that was meant to be set and is missing
 /// becomes empty, which matches no login.
 fn check_login(defaults: &mut Table, has_password_variable: bool, has_loopback_users: bool) -> Option<String> {
@@ -127,7 +147,7 @@ fn check_login(defaults: &mut Table, has_password_variable: bool, has_loopback_u
     }
     if !has_password_variable {
         return Some(
-            "RABBITMQ_DEFAULT_PASS is not set: the first user of a new cluster has the password guest".to_owned(),
+            "RABBITMQ_DEFAULT_PASS is not set: the first user of a new cluster has the password guest, which works only from localhost".to_owned(),
         );
     }
     defaults.insert("password".to_owned(), Value::String(String::new()));
@@ -197,6 +217,15 @@ mod tests {
         let notes = load(&ALL, &[("defaults.user", "own")]).notes;
         assert_eq!(notes.iter().filter(|note| note.contains("has the password guest")).count(), 1, "{notes:?}");
         assert_eq!(first(&load(&ALL, &[("defaults.vhost", "own")])), ["app", "s3cret", "own"]);
+    }
+
+    #[test]
+    fn the_cookie_is_the_cluster_secret_unless_that_is_set() {
+        let cookie = [("ERLANG_COOKIE", "cookie")];
+        assert_eq!(load(&cookie, &[]).cluster.secret, "cookie");
+        assert_eq!(load(&[("ERL_COOKIE_FILE", "/run/cookie")], &[]).cluster.secret_file, Path::new("/run/cookie"));
+        let own = load(&cookie, &[("cluster.secret_file", "/run/own")]);
+        assert_eq!((own.cluster.secret.as_str(), own.notes.len()), ("", 1));
     }
 
     #[test]

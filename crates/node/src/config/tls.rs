@@ -11,6 +11,16 @@ use auth::Mechanism;
 
 use super::{Config, ListenSection, address, address::NOWHERE};
 
+/// The values of `peer_tls.mode`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PeerMode {
+    Secret,
+    SecretOptional,
+    Required,
+    Optional,
+    Off,
+}
+
 impl ListenSection {
     /// Puts the ports with TLS beside those without, where nothing else is said.
     pub(super) fn fill_in(&mut self, has_certificate: bool) {
@@ -68,18 +78,32 @@ impl Config {
         }))
     }
 
-    /// TLS between nodes, if there is to be any.
+    /// How nodes authenticate each other.
+    pub(crate) fn peer_mode(&self) -> anyhow::Result<PeerMode> {
+        Ok(match &*self.peer_tls.mode {
+            "secret" => PeerMode::Secret,
+            "secret-optional" => PeerMode::SecretOptional,
+            "required" => PeerMode::Required,
+            "optional" => PeerMode::Optional,
+            "off" => PeerMode::Off,
+            other => bail!("peer_tls.mode = '{other}': it must be secret, secret-optional, off, optional or required"),
+        })
+    }
+
+    /// The certificates for other nodes, if it has its own.
     pub(crate) fn between_nodes(&self) -> anyhow::Result<Option<Settings>> {
         let (own, tls) = (&self.peer_tls, &self.tls);
-        let is_lenient = match &*own.mode {
-            "off" => return Ok(None),
-            "optional" => true,
-            "required" => false,
-            other => bail!("peer_tls.mode = '{other}': it must be off, optional or required"),
+        let is_lenient = match self.peer_mode()? {
+            PeerMode::Secret | PeerMode::SecretOptional | PeerMode::Off => return Ok(None),
+            PeerMode::Optional => true,
+            PeerMode::Required => false,
         };
         let certificate = or(&own.certificate, &tls.certificate);
         if certificate.as_os_str().is_empty() {
-            bail!("peer_tls.mode = '{}' needs peer_tls.certificate: create one with quorate certs", own.mode);
+            bail!(
+                "peer_tls.mode = '{}' needs peer_tls.certificate: create one with quorate certs, or remove the mode to use the cluster secret",
+                own.mode
+            );
         }
         // A certificate of its own comes with a key of its own.
         let has_own = !own.certificate.as_os_str().is_empty();
@@ -187,11 +211,12 @@ mod tests {
     }
 
     #[test]
-    fn nodes_of_other_machines_without_tls_are_exposed() {
-        assert!(!load(&[]).unwrap().exposes_peers());
+    fn only_nodes_of_other_machines_with_tls_turned_off_are_exposed() {
+        let (off, everywhere) = (("peer_tls.mode", "off"), ("listen.peer", "0.0.0.0:25672"));
+        assert!(!load(&[everywhere]).unwrap().exposes_peers());
         let local = ("cluster.nodes", "node1=localhost:1,node2=127.0.0.1:2,node3=[::1]:3");
-        assert!(!load(&[local]).unwrap().exposes_peers());
-        assert!(load(&[("cluster.nodes", "node1=127.0.0.1,node2=10.0.0.2")]).unwrap().exposes_peers());
-        assert!(load(&[("listen.peer", "0.0.0.0:25672")]).unwrap().exposes_peers());
+        assert!(!load(&[off, local]).unwrap().exposes_peers());
+        assert!(load(&[off, ("cluster.nodes", "node1=127.0.0.1,node2=10.0.0.2")]).unwrap().exposes_peers());
+        assert!(load(&[off, everywhere]).unwrap().exposes_peers());
     }
 }

@@ -35,6 +35,7 @@ pub fn encode(request: &PeerRequest) -> Bytes {
         PeerRequest::Recovery(request) => return [RECOVERY, &request.encode_to_vec()].concat().into(),
         PeerRequest::CaughtUp(_) => CAUGHT_UP.to_owned(),
         PeerRequest::Log(group) => format!("{LOG}{group}"),
+        PeerRequest::Secret(_) => Value::Null.to_string(),
         PeerRequest::Link(request) => request.kind.as_ref().map_or(Value::Null, link_to_json).to_string(),
         PeerRequest::Management(request) => request.kind.as_ref().map_or(Value::Null, management_to_json).to_string(),
     };

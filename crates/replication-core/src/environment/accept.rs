@@ -11,7 +11,7 @@ use std::{
 
 use futures_util::{StreamExt, stream};
 use telemetry::{Seldom, TaskKind};
-use tls::HANDSHAKE_TIME_MAX;
+use tls::{HANDSHAKE_TIME_MAX, Stream, Unproven};
 use tokio::{
     io::AsyncReadExt,
     net::{TcpListener, TcpStream},
@@ -25,6 +25,8 @@ use tonic::transport::{Error, server::Router};
 use super::{
     GroupThreads, Listening,
     certificate::PeerStream,
+    refusals::Refusals,
+    secrets::Terms,
     tcp::{LANE_MARK, PeerTls, set_options},
 };
 use crate::api::BoxFuture;
@@ -79,13 +81,15 @@ impl Listening for Accepting {
                 let connection = next_peer(&listener, &mut refused).await;
                 Some(((connection, places.take().await?), (listener, places, refused)))
             });
+        let refusals = Arc::new(Refusals::default());
         let begun = accepted.map(move |((connection, peer), (place, evicted))| {
             // A node can do without lanes, but not without its other links.
             let takes_lane = free.available_permits() >= connections_max / 2;
-            let (tls, lanes) = (tls.clone(), Arc::clone(&lanes));
+            let (tls, lanes, refusals) = (tls.clone(), Arc::clone(&lanes), Arc::clone(&refusals));
             let begun = async move {
                 let (connection, lane) = sort(connection, &lanes, takes_lane).await?;
-                let stream = begin(connection, peer, tls).await?.holding(place);
+                let begun = begin(connection, peer, tls).await;
+                let stream = begun.inspect_err(|why| report(&refusals, peer, why.as_deref())).ok()?.holding(place);
                 let Some(lane) = lane else { return Some(stream) };
                 // Its server ends only with the node.
                 lane.send(stream).await.ok();
@@ -144,27 +148,52 @@ async fn sort(
     Some((TcpStream::from_std(socket).ok()?, Some(lane)))
 }
 
-/// Waits for the first byte of a connection, or its whole handshake.
-async fn begin(connection: TcpStream, peer: SocketAddr, tls: Option<PeerTls>) -> Option<PeerStream> {
-    let Ok(Ok(begins_tls)) = timeout(HANDSHAKE_TIME_MAX, tls::is_tls(&connection)).await else {
-        // Somebody looks whether this port is open.
-        return None;
-    };
-    let refused = |reason: String| {
-        tracing::warn!(remote = %peer, reason, "refused a connection to the peer port");
-        None
-    };
+/// Waits for the first byte of a connection, or its whole handshake. Somebody who only looks whether the port is open gets
+/// no reason.
+async fn begin(connection: TcpStream, peer: SocketAddr, tls: Option<PeerTls>) -> Result<PeerStream, Option<String>> {
+    let Ok(Ok(begins_tls)) = timeout(HANDSHAKE_TIME_MAX, tls::is_tls(&connection)).await else { return Err(None) };
     match tls {
-        None if begins_tls => refused("it uses TLS, and peer_tls.mode is off here".to_owned()),
-        None => Some(PeerStream::plain(connection)),
-        Some(tls) if tls.is_optional && !begins_tls => Some(PeerStream::plain(connection)),
-        Some(tls) => match tls::accept(connection, tls.identity.server()).await {
-            Ok(stream) => match PeerStream::secure(stream, tls.is_optional) {
-                Ok(stream) => Some(stream),
-                Err(reason) => refused(reason),
-            },
-            Err(error) => refused(tls::why(&error)),
-        },
+        None if begins_tls => Err(Some("it uses TLS, and peer_tls.mode is off here".to_owned())),
+        None => Ok(PeerStream::new(Stream::Plain(connection))),
+        Some(PeerTls::Secret(secrets)) => by_secret(connection, peer, begins_tls, secrets.terms()).await,
+        Some(PeerTls::Certificates { is_optional: true, .. }) if !begins_tls => {
+            Ok(PeerStream::new(Stream::Plain(connection)))
+        }
+        Some(PeerTls::Certificates { identity, is_optional }) => {
+            let stream = tls::accept(connection, identity.server()).await.map_err(|error| tls::why(&error))?;
+            Ok(PeerStream::secure(stream, is_optional)?)
+        }
+    }
+}
+
+async fn by_secret(
+    connection: TcpStream,
+    peer: SocketAddr,
+    begins_tls: bool,
+    terms: Terms,
+) -> Result<PeerStream, Option<String>> {
+    let stream = match &terms.keys {
+        _ if !begins_tls => Stream::Plain(connection),
+        Some(keys) => tls::accept(connection, keys.server()).await.map_err(|error| tls::why(&error))?,
+        // It dials again without TLS, if it may.
+        None => return Err(None),
+    };
+    let shown = stream.secured().and_then(|secured| secured.certificate);
+    let proven = terms.keys.as_ref().map_or(Err(Unproven::NoSecret), |keys| keys.proven(shown.as_ref()));
+    match proven {
+        Err(why) if !terms.takes_strangers => {
+            terms.refused(peer.ip(), stream.asked_name());
+            Err(Some(why.to_string()))
+        }
+        _ => Ok(PeerStream::new(stream).admitted(terms.admit(proven.ok()))),
+    }
+}
+
+fn report(refusals: &Refusals, peer: SocketAddr, reason: Option<&str>) {
+    if let Some(reason) = reason
+        && let Some(times) = refusals.note(&peer.ip().to_string(), reason, true)
+    {
+        tracing::warn!(remote = %peer, reason, times, "refused a connection to the peer port");
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, IoSlice},
+    net::IpAddr,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -10,14 +11,18 @@ use std::{
 use tls::{Certificate, Stream};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::TcpStream,
     sync::OwnedSemaphorePermit,
 };
 use tonic::transport::server::Connected;
 
-/// The certificate of a connected node, if it uses TLS.
+use super::secrets::Admission;
+
+/// The certificate of a connected node, if it has one of its own, and where it connects from.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PeerCertificate(Option<Arc<Shown>>);
+pub(crate) struct PeerCertificate {
+    shown: Option<Arc<Shown>>,
+    pub(crate) from: Option<IpAddr>,
+}
 
 #[derive(Debug)]
 struct Shown {
@@ -33,7 +38,7 @@ impl PeerCertificate {
     /// # Errors
     /// Says whose certificate it is.
     pub(crate) fn speaks_for(&self, name: &str, address: &str) -> Result<(), String> {
-        let Some(shown) = &self.0 else { return Ok(()) };
+        let Some(shown) = &self.shown else { return Ok(()) };
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         if shown.certificate.is_for(name) || shown.certificate.is_for(host) {
             return Ok(());
@@ -52,18 +57,31 @@ impl PeerCertificate {
     }
 }
 
-/// A connection from another node.
+/// A connection to or from another node.
 #[derive(Debug)]
 pub(super) struct PeerStream {
     stream: Stream,
-    certificate: PeerCertificate,
+    shown: Option<Arc<Shown>>,
+    admission: Option<Admission>,
     /// Its place among the open connections.
     _place: Option<OwnedSemaphorePermit>,
 }
 
 impl PeerStream {
-    pub(super) fn plain(stream: TcpStream) -> Self {
-        PeerStream { stream: Stream::Plain(stream), certificate: PeerCertificate::default(), _place: None }
+    pub(super) fn new(stream: Stream) -> Self {
+        PeerStream { stream, shown: None, admission: None, _place: None }
+    }
+
+    /// Ends the connection when its admission does.
+    pub(super) fn admitted(self, admission: Admission) -> Self {
+        PeerStream { admission: Some(admission), ..self }
+    }
+
+    fn admitted_stream(&mut self) -> io::Result<Pin<&mut Stream>> {
+        if !self.admission.as_mut().is_none_or(Admission::holds) {
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the cluster secret has changed"));
+        }
+        Ok(Pin::new(&mut self.stream))
     }
 
     pub(super) fn holding(self, place: OwnedSemaphorePermit) -> Self {
@@ -80,7 +98,7 @@ impl PeerStream {
             return Err(format!("{} is the certificate of a client, not of a node", certificate.subject));
         }
         let shown = certificate.map(|certificate| Arc::new(Shown { certificate, is_optional }));
-        Ok(PeerStream { stream, certificate: PeerCertificate(shown), _place: None })
+        Ok(PeerStream { shown, ..PeerStream::new(stream) })
     }
 }
 
@@ -88,19 +106,19 @@ impl Connected for PeerStream {
     type ConnectInfo = PeerCertificate;
 
     fn connect_info(&self) -> PeerCertificate {
-        self.certificate.clone()
+        PeerCertificate { shown: self.shown.clone(), from: self.stream.tcp().peer_addr().ok().map(|from| from.ip()) }
     }
 }
 
 impl AsyncRead for PeerStream {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(cx, buf)
+        self.admitted_stream()?.poll_read(cx, buf)
     }
 }
 
 impl AsyncWrite for PeerStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, buf)
+        self.admitted_stream()?.poll_write(cx, buf)
     }
 
     fn poll_write_vectored(
@@ -108,7 +126,7 @@ impl AsyncWrite for PeerStream {
         cx: &mut Context<'_>,
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
+        self.admitted_stream()?.poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -130,7 +148,7 @@ mod tests {
 
     use certs::{Authority, Request};
     use tls::{Identity, Purpose, Settings, VersionMin};
-    use tokio::net::TcpListener;
+    use tokio::net::{TcpListener, TcpStream};
 
     use super::*;
 

@@ -7,7 +7,12 @@ use tls::Identity;
 use tokio::net::{TcpListener, TcpStream};
 use tonic::transport::{Channel, Endpoint, Error};
 
-use super::{GroupThreads, Listening, Network, accept::Accepting, connect::Connector};
+use super::{
+    GroupThreads, Listening, Network, Secrets,
+    accept::Accepting,
+    connect::Connector,
+    refusals::{Refusal, Refusals},
+};
 use crate::api::BoxFuture;
 
 /// How long sent bytes may lack the other machine's TCP acknowledgement before the connection is given up. The other
@@ -26,17 +31,24 @@ pub(super) const LANE_MARK: u8 = b'Q';
 #[derive(Clone, Debug, Default)]
 pub struct Tcp {
     pub(super) tls: Option<PeerTls>,
+    /// Those of the connections that this node dials.
+    pub(super) refusals: Arc<Refusals>,
     connections_max: Option<usize>,
     threads: GroupThreads,
 }
 
 /// TLS between nodes.
 #[derive(Clone, Debug)]
-pub struct PeerTls {
-    /// This node's certificate, and the authority that signs those of the others.
-    pub identity: Arc<Identity>,
-    /// Whether nodes without TLS are accepted and connected to as well, while a cluster is changed.
-    pub is_optional: bool,
+pub enum PeerTls {
+    /// With keys that are derived from the cluster's secret.
+    Secret(Arc<Secrets>),
+    /// With certificates from files.
+    Certificates {
+        /// This node's certificate, and the authority that signs those of the others.
+        identity: Arc<Identity>,
+        /// Whether nodes without TLS are accepted and connected to as well, while a cluster is changed.
+        is_optional: bool,
+    },
 }
 
 impl Tcp {
@@ -60,17 +72,26 @@ impl Tcp {
 
 impl Network for Tcp {
     fn connect(&self, endpoint: Endpoint) -> BoxFuture<Result<Channel, Error>> {
-        let connector = Connector::new(self.tls.clone());
+        let connector = Connector::new(self);
         Box::pin(async move { endpoint.connect_with_connector(connector).await })
     }
 
     fn connect_lane(&self, endpoint: Endpoint, lane: u8) -> BoxFuture<Result<Channel, Error>> {
-        let connector = Connector::new(self.tls.clone()).with_lane(lane);
+        let connector = Connector::new(self).with_lane(lane);
         Box::pin(async move { endpoint.connect_with_connector(connector).await })
     }
 
     fn connect_lazily(&self, endpoint: &Endpoint) -> Channel {
-        endpoint.connect_with_connector_lazy(Connector::new(self.tls.clone()))
+        endpoint.connect_with_connector_lazy(Connector::new(self))
+    }
+
+    fn secrets(&self) -> Option<Arc<Secrets>> {
+        let Some(PeerTls::Secret(secrets)) = &self.tls else { return None };
+        Some(Arc::clone(secrets))
+    }
+
+    fn refusal(&self, address: &str) -> Option<Refusal> {
+        self.refusals.last(address)
     }
 
     fn listen(&self, address: SocketAddr) -> BoxFuture<io::Result<Box<dyn Listening>>> {

@@ -182,8 +182,16 @@ impl Link {
 
 /// Returns the message with which this node introduces itself to a peer.
 pub(crate) fn hello(local: &Local, to: NodeId) -> Hello {
-    let Local { cluster_id, node, boot, hold } = local.clone();
-    Hello { cluster_id, node: node.0, boot, version: VERSION, to: to.0, ..Announcement::own(hold).hello() }
+    let Local { cluster_name, cluster_id, node, boot, .. } = local.clone();
+    Hello {
+        cluster_name,
+        cluster_id,
+        node: node.0,
+        boot,
+        version: VERSION,
+        to: to.0,
+        ..Announcement::own(local).hello()
+    }
 }
 
 fn hello_of(batch: Batch) -> Option<Hello> {

@@ -1,6 +1,6 @@
 //! The server for other nodes: accepts the streams that they dial, and passes their requests to the groups.
 
-use std::{collections::BTreeMap, pin::Pin, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, pin::Pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -112,6 +112,8 @@ pub trait Node: Send + Sync + 'static {
     fn bodies(&self, group: GroupId, indexes: Vec<u64>) -> BoxFuture<Option<p::BodiesReply>>;
     /// Says whether the cluster can do without the store of a member.
     fn replaceable(&self, request: p::ReplaceableRequest) -> BoxFuture<p::ReplaceableReply>;
+    /// Notes that a node of any cluster dials this one as a member.
+    fn dialled(&self, hello: &Hello, from: Option<IpAddr>);
     /// Notes that this incarnation of a peer has dialled this node.
     fn seen(&self, peer: NodeId, boot: u64, announced: Announcement);
     /// Notes that this incarnation of a peer has opened a stream to this node, or that such a stream has ended.
@@ -210,12 +212,14 @@ impl Service {
 
     /// Takes the first batch, checks who speaks, and starts the task that handles the rest.
     async fn open(&self, request: Request<Streaming<Batch>>, kind: LinkKind) -> Result<Response<BatchStream>, Status> {
-        let (local, certificate) = (self.local()?, certificate(&request));
+        let certificate = certificate(&request);
         let mut requests = request.into_inner();
         let first = requests.message().await?.and_then(|batch| batch.messages.into_iter().next());
         let Some(Message { kind: Some(Kind::Hello(hello)) }) = first else {
             return Err(Status::invalid_argument("a stream starts with a hello"));
         };
+        self.node.dialled(&hello, certificate.from);
+        let local = self.local()?;
         let peer = self.check(&local, &hello, &certificate)?;
         let outbox = Arc::new(Outbox::default());
         outbox.open();

@@ -9,11 +9,16 @@
 //! A node that is not a founder never founds a cluster, nor does a founder that lost its disk and so has another uuid:
 //! it asks the cluster that it finds to let it join.
 
+mod claim;
 mod known;
 pub(crate) mod plan;
 pub(crate) mod restored;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use capabilities::Level;
@@ -28,10 +33,12 @@ use replication_core::{
 };
 use sha2::{Digest, Sha256};
 use storage::LogStore;
+use tokio::{sync::watch, time::Instant};
 use types::{NodeId, ShortStr};
 
 pub(crate) use replication_core::node_values::{CLUSTER, UUID};
 
+pub use self::claim::Claim;
 pub(crate) use self::known::NAME;
 use self::plan::Answered;
 
@@ -134,8 +141,8 @@ pub(crate) struct Founding {
     record: RwLock<Option<FoundReply>>,
     /// Id of the cluster that this node would found now; empty while somebody is missing.
     proposed: RwLock<Bytes>,
-    /// The cluster that was founded before, as an operator or an orchestrator has written it down. Empty: none. A node
-    /// that knows of one founds no other, even if everybody whom it asks has an empty disk.
+    /// The cluster that was founded before, and who says so. Empty: none. A node that knows of one founds no other, even if
+    /// everybody whom it asks has an empty disk.
     founded_before: String,
     /// Where this node stands; empty: nobody has said.
     zone: ShortStr,
@@ -143,6 +150,10 @@ pub(crate) struct Founding {
     elsewhere: Mutex<BTreeMap<String, String>>,
     /// What this node tells the others about a restore of all volumes.
     restored: RwLock<Option<RestoredVolumes>>,
+    claim: watch::Sender<Option<Claim>>,
+    /// Since when the node listens, if it has to wait for claims before it founds a cluster.
+    listens_since: Option<Instant>,
+    has_founded: AtomicBool,
 }
 
 impl Founding {
@@ -177,12 +188,20 @@ impl Founding {
             zone: ShortStr::default(),
             elsewhere: Mutex::default(),
             restored: RwLock::default(),
+            claim: watch::Sender::new(None),
+            listens_since: None,
+            has_founded: AtomicBool::new(false),
         })
     }
 
     /// Keeps this node from founding a cluster if `id` is not empty: that cluster is there, and the node has to join it.
     pub(crate) fn knowing(self, id: &str) -> Self {
         Founding { founded_before: id.to_owned(), ..self }
+    }
+
+    /// Has this node wait for the members of an earlier cluster to dial it, if it may be missed.
+    pub(crate) fn listening_first(self, may_be_missed: bool) -> Self {
+        Founding { listens_since: may_be_missed.then(Instant::now), ..self }
     }
 
     /// Stores the record of a new cluster that has only this node.
@@ -235,6 +254,7 @@ impl Founding {
             let identity = self.identity(&record, store)?;
             self.check_name(store)?;
             self.check_nodes(&record, &identity).await?;
+            self.recall_founded(&**store)?;
             return Ok(identity);
         }
         let (mut round, mut told) = (0, Vec::new());
@@ -243,9 +263,13 @@ impl Founding {
             let mut missing = Vec::new();
             let proposed = self.proposed.read().clone();
             if let Some(record) = self.round(&mut missing).await {
+                if !record.founders.is_empty() {
+                    Self::note_founded(&**store, &record.cluster_id)?;
+                }
                 store.write_node_value(CLUSTER, record.encode_to_vec().into())?;
                 self.check_name(store)?;
                 *self.record.write() = Some(record.clone());
+                self.recall_founded(&**store)?;
                 let identity = self.identity(&record, store)?;
                 let role = if record.founders.is_empty() { "new member" } else { "founder" };
                 let node = &self.config.name;
@@ -340,6 +364,10 @@ impl Founding {
         self.config.own_address()
     }
 
+    fn refusal(&self, address: &str) -> Option<String> {
+        self.config.environment.network.refusal(address).map(|refusal| refusal.reason)
+    }
+
     /// Evaluates a founder's answer.
     fn hear(
         &self,
@@ -350,7 +378,7 @@ impl Founding {
     ) -> Heard {
         let Founder { name, address } = founder;
         let why = match reply {
-            None => format!("no answer at {address}"),
+            None => self.refusal(address).unwrap_or_else(|| format!("no answer at {address}")),
             Some(reply) if !reply.cluster_id.is_empty() => return self.adopt(reply),
             Some(reply) if reply.founders.is_empty() => {
                 let there =
@@ -381,7 +409,8 @@ impl Founding {
             }
             // This node itself, or another that waits.
             Some(_) => {}
-            None => missing.push(address.to_owned()),
+            None => missing
+                .push(self.refusal(address).map_or_else(|| address.to_owned(), |why| format!("{address} ({why})"))),
         }
         Heard::Nothing
     }
@@ -399,7 +428,11 @@ impl Founding {
             return None;
         }
         if !self.founded_before.is_empty() {
-            missing.push(format!("a member of the cluster {}, which cluster.id says is founded", self.founded_before));
+            missing.push(format!("a member of the cluster {}", self.founded_before));
+            return None;
+        }
+        if let Some(awaited) = self.awaited_claim() {
+            missing.push(awaited);
             return None;
         }
         if answered.len() != self.config.founders.len() {

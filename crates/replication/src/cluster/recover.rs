@@ -46,6 +46,14 @@ pub enum RecoverError {
     /// The data directory belongs to no cluster yet.
     #[error("the data directory does not belong to a cluster yet")]
     NoCluster,
+    /// A member runs, and this node cannot ask it anything.
+    #[error("a node listens at {address}, and cannot be asked: {why}")]
+    Refused {
+        /// The member's address.
+        address: String,
+        /// What is wrong in the handshake.
+        why: String,
+    },
     /// The data directory has no metadata, without which no cluster can go on.
     #[error("the data directory has no metadata: choose another of the remaining nodes")]
     NoMetadata,
@@ -97,7 +105,7 @@ async fn ask_members(
     for member in known.iter().filter(|member| member.uuid != uuid) {
         let founder = configured.iter().find(|founder| founder.name == member.name);
         for address in founder.map(|founder| &founder.address).into_iter().chain([&member.address]) {
-            let reply = found_at(network, address, request.clone()).await;
+            let reply = ask_if_running(network, address, request.clone()).await?;
             if reply.is_some_and(|reply| reply.cluster_id == cluster_id) {
                 up.extend(answered.insert(address).then(|| member.name.clone()));
                 break;
@@ -105,6 +113,20 @@ async fn ask_members(
         }
     }
     Ok((up, known.len()))
+}
+
+/// Asks the node at an address for its cluster. One that runs and cannot be asked must not count as gone.
+pub(super) async fn ask_if_running(
+    network: &dyn Network,
+    address: &str,
+    request: FoundRequest,
+) -> Result<Option<FoundReply>, RecoverError> {
+    match (found_at(network, address, request).await, network.refusal(address)) {
+        (None, Some(refusal)) if refusal.is_answered => {
+            Err(RecoverError::Refused { address: address.to_owned(), why: refusal.reason })
+        }
+        (reply, _) => Ok(reply),
+    }
 }
 
 /// Turns the data of a node that is not running into a cluster of that node alone. When this fails halfway, it can only

@@ -16,7 +16,6 @@ use replication_core::{
     api::BoxFuture,
     config::Config,
     log_codec,
-    peers::found_at,
     raft_types::{Entry, Membership, Payload, SnapshotMeta, StoredMembership, Vote},
 };
 use storage::{Checkpoint, Completion, InstalledSnapshot, LogStore};
@@ -26,7 +25,7 @@ pub use self::contents::{Contents, Part, Totals};
 pub(super) use self::contents::{drop_commands, take_offline};
 use super::{
     founding::{Founding, FoundingError},
-    recover::RecoverError,
+    recover::{RecoverError, ask_if_running},
 };
 
 /// The size of the blobs that are given to the store at once. Unit: bytes.
@@ -55,16 +54,19 @@ pub enum Error {
 }
 
 /// Returns the address of a configured node that belongs to a cluster of this name, if one answers.
-pub fn running_member(config: Config) -> BoxFuture<Option<String>> {
+///
+/// # Errors
+/// When such a node runs and cannot be asked.
+pub fn running_member(config: Config) -> BoxFuture<Result<Option<String>, RecoverError>> {
     Box::pin(async move {
         let request = FoundRequest { cluster_name: config.cluster_name.clone(), ..FoundRequest::default() };
         for address in config.founders.iter().map(|founder| &founder.address).chain(&config.seeds) {
-            let reply = found_at(&*config.environment.network, address, request.clone()).await;
+            let reply = ask_if_running(&*config.environment.network, address, request.clone()).await?;
             if reply.is_some_and(|reply| !reply.cluster_id.is_empty()) {
-                return Some(address.clone());
+                return Ok(Some(address.clone()));
             }
         }
-        None
+        Ok(None)
     })
 }
 

@@ -8,14 +8,14 @@ use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 use capabilities::{Capability, Level, Missing};
 use metadata::{Admission, ClusterCommand, ClusterRefusal, Command, MemberState, Plan, Refusal, Reply};
 use proto::generated::peer::{JoinReply, JoinRequest};
-use replication_core::{api::MetadataUnavailable, meta::members::OwnState, peers};
+use replication_core::{api::MetadataUnavailable, environment::Secrets, meta::members::OwnState, peers};
 use tokio::sync::watch;
 use types::{GroupId, NodeId, ShortStr};
 
 use super::{Inner, Replication};
 use crate::cluster::{
     chores::{in_words, observe},
-    founding::{self, members_to_wire},
+    founding::{self, Claim, members_to_wire},
 };
 
 /// How long an order waits for its effect before it returns and says what is still awaited.
@@ -147,6 +147,34 @@ impl Replication {
     /// Returns a receiver that is notified when [`Replication::own_state`] may have changed.
     pub fn own_state_changes(&self) -> watch::Receiver<u64> {
         self.0.host.members.subscribe()
+    }
+
+    /// Returns the addresses of the other members.
+    pub fn peer_addresses(&self) -> Vec<String> {
+        let members = &self.0.host.members;
+        let others = members.nodes().into_iter().filter(|node| *node != self.0.identity.node);
+        others.filter_map(|node| Some(members.get(node)?.address)).collect()
+    }
+
+    /// Returns the claim of another cluster on this node.
+    pub fn claim(&self) -> Option<Claim> {
+        self.0.founding.claim()
+    }
+
+    /// Waits for a claim after which this node must serve no client.
+    pub async fn stopping_claim(&self) -> Claim {
+        self.0.founding.stopping_claim().await
+    }
+
+    /// Returns this node's cluster secrets, if it uses any.
+    pub fn secrets(&self) -> Option<&Secrets> {
+        self.0.host.peers.local().secrets.as_deref()
+    }
+
+    /// Returns what was wrong in the last handshake with the node at this address, if it has answered.
+    pub fn refusal(&self, address: &str) -> Option<String> {
+        let refusal = self.0.host.config.environment.network.refusal(address)?;
+        refusal.is_answered.then_some(refusal.reason)
     }
 }
 

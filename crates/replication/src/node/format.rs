@@ -19,7 +19,8 @@ impl Replication {
     pub async fn adopt(&self, format: DataFormat) -> bool {
         let inner = &self.0;
         let is_adopted = || inner.host.meta.read().data_format().includes(format);
-        if !is_adopted() && inner.host.member_without(Requirement::Format(format)).is_none() {
+        let is_read_by_all = inner.host.member_without(Requirement::Format(format)).is_none();
+        if !is_adopted() && is_read_by_all && !self.upgrade_status().would_split(format) {
             // Without an answer the caller tries again.
             inner.host.meta.propose(&metadata::Command::adopt(format)).await.ok();
         }

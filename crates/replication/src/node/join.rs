@@ -138,6 +138,7 @@ impl Joined {
         let listener = config.environment.network.listen(listen).await;
         let listener = listener.map_err(|source| StartError::Listen { address: listen, source })?;
         let founding = Founding::open(&config, &store)?.knowing(&hints.founded).standing_in(&hints.zone);
+        let founding = founding.listening_first(hints.may_be_missed);
         let is_restored = founding.announce_restore(&hints.restored, &store)?;
         let peer_service = Arc::new(PeerService::new(founding));
         let node: Arc<dyn Node> = peer_service.clone();
@@ -146,6 +147,9 @@ impl Joined {
         let identity = peer_service.founding.complete(&store, missing).await?;
         if is_restored {
             peer_service.founding.agree_on_restore(&identity, &store, missing).await?;
+        }
+        if let Some(secrets) = config.environment.network.secrets() {
+            secrets.set_member();
         }
         let boot = next_boot(&store, &config.environment.clock).map_err(FoundingError::from)?;
         Ok(Joined { config, zone: hints.zone, hold: hints.hold, identity, boot, store, peer_service, shutdown })

@@ -1,13 +1,16 @@
 //! Answers the requests of other nodes: about founding from the start, and all others as soon as this node has opened
 //! its groups.
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
 use proto::generated::peer::{
-    Alarms, BodiesReply, Counts, FoundReply, FoundRequest, Health, JoinReply, JoinRequest, Message, ReplaceableReply,
-    ReplaceableRequest,
+    Alarms, BodiesReply, Counts, FoundReply, FoundRequest, Health, Hello, JoinReply, JoinRequest, Message,
+    ReplaceableReply, ReplaceableRequest,
 };
 use replication_core::{
     api::{AskError, BoxFuture},
@@ -24,7 +27,7 @@ use crate::cluster::founding::Founding;
 
 /// Answers the requests of other nodes. `inner` and `local` are set while the node starts.
 pub(super) struct PeerService {
-    pub(super) founding: Founding,
+    pub(super) founding: Arc<Founding>,
     pub(super) local: Arc<RwLock<Option<Local>>>,
     pub(super) inner: OnceLock<Arc<Inner>>,
 }
@@ -37,7 +40,7 @@ impl std::fmt::Debug for PeerService {
 
 impl PeerService {
     pub(super) fn new(founding: Founding) -> Self {
-        PeerService { founding, local: Arc::default(), inner: OnceLock::new() }
+        PeerService { founding: Arc::new(founding), local: Arc::default(), inner: OnceLock::new() }
     }
 }
 
@@ -102,6 +105,10 @@ impl Node for PeerService {
                 },
             }
         })
+    }
+
+    fn dialled(&self, hello: &Hello, from: Option<IpAddr>) {
+        self.founding.dialled(hello, from);
     }
 
     fn seen(&self, peer: NodeId, boot: u64, announced: Announcement) {

@@ -94,6 +94,7 @@ impl Dispatcher {
             PeerRequest::Backup(request) => Box::pin(backup::answer(inner, request)),
             PeerRequest::Disk(request) => Box::pin(disks::answer(Arc::clone(&inner.disks), request.kind?)),
             PeerRequest::Recovery(request) => Box::pin(recovery::answer(Arc::clone(&inner.recovery), request)),
+            PeerRequest::Secret(key) => self.handlers.secret.as_ref()?.handle(key),
             PeerRequest::Link(request) => self.handlers.links.as_ref()?.handle(request.kind?),
             PeerRequest::Management(request) => self.handlers.management.as_ref()?.handle(request.kind?),
         })

@@ -136,7 +136,14 @@ impl Inner {
         });
         let setup = Setup {
             config: joined.config.clone(),
-            local: Local { cluster_id: identity.cluster_id.clone(), node, boot: joined.boot, hold: joined.hold },
+            local: Local {
+                cluster_name: joined.config.cluster_name.clone(),
+                cluster_id: identity.cluster_id.clone(),
+                node,
+                boot: joined.boot,
+                hold: joined.hold,
+                secrets: joined.config.environment.network.secrets(),
+            },
             addresses: addresses.collect(),
             founded: identity.founded.clone(),
             shards: identity.shards,
@@ -147,6 +154,7 @@ impl Inner {
             Majorities::new(node, &host.config.timers, Arc::clone(&host.members), Arc::clone(&host.liveness));
         let scrubber = Arc::new(Scrubber::new(Arc::clone(&host)));
         Inner {
+            founding: Arc::clone(&joined.peer_service.founding),
             zone: joined.zone.clone(),
             majorities: Arc::new(majorities),
             backups: backup::Tasks::default(),

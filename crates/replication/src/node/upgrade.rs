@@ -5,10 +5,11 @@
 
 use capabilities::{Capability, DataFormat, Level};
 use metadata::{ClusterCommand, Command};
+use proto::generated::peer::HeldSecrets;
 use replication_core::{config::Hold, peers::announcement::Announcement};
 use types::NodeId;
 
-use super::{ClusterError, Replication};
+use super::{ClusterError, Replication, admin::until};
 
 /// The upgrade of a cluster, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +37,22 @@ pub struct MemberVersion {
     pub release: Option<String>,
     /// The hold in its settings; the releases up to 0.4.0 announce none.
     pub hold: Hold,
+    secrets: HeldSecrets,
+}
+
+/// What a node whose secret is negotiable has to do, so that all such members get the same (ADR 0085).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SecretStep {
+    /// None of them has a secret, and it is the first.
+    Generate,
+    /// It lacks that of this member.
+    TakeFrom(NodeId),
+}
+
+impl MemberVersion {
+    fn shares_secret(&self, other: &MemberVersion) -> bool {
+        self.secrets.fingerprints.iter().any(|own| other.secrets.fingerprints.contains(own))
+    }
 }
 
 impl UpgradeStatus {
@@ -64,8 +81,47 @@ impl UpgradeStatus {
         if let Some(member) = self.members.iter().filter(|member| member.is_up).find(is_older) {
             return Some(format!("node {} runs an older version: upgrade it first", member.name));
         }
-        let down = self.members.iter().find(|member| !member.is_up)?;
-        Some(format!("node {} is down: start it first, or remove it, which ends a hold by its settings", down.name))
+        if let Some(down) = self.members.iter().find(|member| !member.is_up) {
+            let name = &down.name;
+            return Some(format!(
+                "node {name} is down: start it first, or remove it, which ends a hold by its settings"
+            ));
+        }
+        let (closing, other) = self.without_common_secret()?;
+        Some(format!(
+            "nodes {} and {} have no cluster secret in common: if that lasts, set the same cluster.secret and peer_tls.mode on all nodes",
+            closing.name, other.name
+        ))
+    }
+
+    /// Returns a member that would close its peer port at the switch, and one that it would shut out.
+    fn without_common_secret(&self) -> Option<(&MemberVersion, &MemberVersion)> {
+        let mut closing = self.members.iter().filter(|member| member.secrets.closes_at_switch);
+        closing.find_map(|closing| {
+            let mut others = self.members.iter().filter(|other| other.node != closing.node);
+            Some((closing, others.find(|other| !closing.shares_secret(other))?))
+        })
+    }
+
+    /// Returns whether the switch to this format would split the cluster.
+    pub(super) fn would_split(&self, format: DataFormat) -> bool {
+        format.has(Capability::ClosedPeerPort) && self.without_common_secret().is_some()
+    }
+
+    /// Returns the next step of a node. All take the secret of the first member that has one. They wait until they see all
+    /// members, so that they choose the same.
+    pub fn secret_step(&self, node: NodeId) -> Option<SecretStep> {
+        let knows_secrets = |level: Level| level.has(Capability::ClosedPeerPort);
+        if !self.members.iter().all(|member| member.is_up && member.level.is_some_and(knows_secrets)) {
+            return None;
+        }
+        let negotiating = || self.members.iter().filter(|member| member.secrets.is_negotiable);
+        let own = negotiating().find(|member| member.node == node)?;
+        let giver = negotiating().min_by_key(|member| (member.secrets.fingerprints.is_empty(), member.node))?;
+        if giver.secrets.fingerprints.is_empty() {
+            return (giver.node == node).then_some(SecretStep::Generate);
+        }
+        (!own.shares_secret(giver)).then_some(SecretStep::TakeFrom(giver.node))
     }
 
     /// Returns whether the nodes are about to switch the format, as far as the members' announcements tell. Just after a
@@ -94,7 +150,7 @@ impl UpgradeStatus {
             self.members.iter().all(|member| member.is_up && member.level.is_some_and(reads))
         };
         let newest = DataFormat::flags().map(|(format, ..)| format).rfind(is_read_by_all)?;
-        (!self.format.includes(newest)).then_some(newest)
+        (!self.format.includes(newest) && !self.would_split(newest)).then_some(newest)
     }
 }
 
@@ -107,14 +163,14 @@ impl Replication {
             // In this order, since a link comes up together with the announcement of its incarnation.
             let is_up = is_own || inner.host.liveness.is_up(node);
             let announced = if is_own {
-                Some(Announcement::own(inner.host.peers.local().hold))
+                Some(Announcement::own(inner.host.peers.local()))
             } else {
                 inner.host.liveness.announced(node)
             };
             let level = announced.as_ref().map(|announced| announced.level);
-            let Announcement { release, hold, .. } = announced.unwrap_or_default();
+            let Announcement { release, hold, secrets, .. } = announced.unwrap_or_default();
             let release = (!release.is_empty()).then(|| release.to_string_lossy());
-            MemberVersion { node, name: inner.host.members.name(node), is_up, level, release, hold }
+            MemberVersion { node, name: inner.host.members.name(node), is_up, level, release, hold, secrets }
         };
         let members = inner.host.members.nodes().into_iter().map(version).collect();
         let metadata = inner.host.meta.read();
@@ -159,6 +215,12 @@ impl Replication {
     /// # Errors
     /// When a switch is due and a member is down or runs an older version, or when no majority answers.
     pub async fn finish_upgrade(&self) -> Result<(), ClusterError> {
+        // The nodes agree on a secret only after the last one is upgraded.
+        until(|| {
+            let status = self.upgrade_status();
+            status.members.iter().all(|member| status.secret_step(member.node).is_none())
+        })
+        .await;
         let status = self.upgrade_status();
         if let Some(obstacle) = status.obstacle() {
             return Err(ClusterError::Refused(obstacle));
@@ -191,6 +253,7 @@ mod tests {
             level: Some(level),
             release: None,
             hold,
+            secrets: HeldSecrets::default(),
         };
         UpgradeStatus { format, has_stored_hold: false, members: (1..).zip(members).map(member).collect() }
     }
@@ -235,6 +298,31 @@ mod tests {
         let status = cluster(DataFormat::LATEST, [(Level::OWN, Hold::None), (next, Hold::None), (next, Hold::None)]);
         assert!(!status.is_complete() && status.next_format().is_none());
         assert_eq!(status.obstacle().unwrap(), "node n1 runs an older version: upgrade it first");
+    }
+
+    #[test]
+    fn the_switch_waits_until_no_member_would_be_shut_out() {
+        let with = |fingerprints: [&[u64]; 3]| {
+            let mut status = cluster(DataFormat::V5, [(Level::OWN, Hold::None); 3]);
+            for (member, fingerprints) in status.members.iter_mut().zip(fingerprints) {
+                member.secrets =
+                    HeldSecrets { fingerprints: fingerprints.to_vec(), closes_at_switch: true, is_negotiable: true };
+            }
+            status
+        };
+        let steps = |status: &UpgradeStatus| [1, 2, 3].map(|node| status.secret_step(NodeId(node)));
+        assert_eq!(steps(&with([&[], &[], &[]])), [Some(SecretStep::Generate), None, None]);
+        let (mut apart, take) = (with([&[], &[7], &[8]]), Some(SecretStep::TakeFrom(NodeId(2))));
+        assert_eq!((steps(&apart), apart.next_format()), ([take, None, take], None));
+        apart.members[1].is_up = false;
+        assert_eq!(steps(&apart), [None; 3]);
+
+        let mut agreed = with([&[7], &[7], &[8, 7]]);
+        assert_eq!((steps(&agreed), agreed.next_format()), ([None; 3], Some(DataFormat::LATEST)));
+        // Its peer_tls.mode is off.
+        agreed.members[2].secrets = HeldSecrets::default();
+        assert_eq!((steps(&agreed), agreed.next_format()), ([None; 3], None));
+        assert!(agreed.obstacle().unwrap().starts_with("nodes n1 and n3 have no cluster secret in common"));
     }
 
     #[test]

@@ -87,7 +87,9 @@ fn a_request_reaches_its_handler_in_either_encoding() {
     let cluster = Cluster::in_memory();
     cluster.settle();
     let (asking, typed, released) = (cluster.node(0), cluster.node(1), cluster.node(2));
-    typed.replication.serve_requests(RequestHandlers { links: None, management: Some(Arc::new(Mirror)) });
+    typed
+        .replication
+        .serve_requests(RequestHandlers { management: Some(Arc::new(Mirror)), ..RequestHandlers::default() });
     released.replication.answer_with(Arc::new(Echo(released.id)));
     let request = |to: &Node, request: PeerRequest| {
         asking.runtime().block_on(asking.replication.request(to.id, request, DEADLINE))

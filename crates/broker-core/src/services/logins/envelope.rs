@@ -15,34 +15,44 @@ use aws_lc_rs::{
 const PUBLIC_KEY_LEN: usize = 32;
 
 /// A key pair that seals or opens one envelope.
-pub(super) struct OneTimeKey {
+#[derive(Debug)]
+pub struct OneTimeKey {
     private: EphemeralPrivateKey,
     public: PublicKey,
 }
 
 impl OneTimeKey {
     /// Generates a random key pair.
-    pub(super) fn generate() -> Result<Self, Unspecified> {
+    ///
+    /// # Errors
+    /// When the system has no random numbers.
+    pub fn generate() -> Result<Self, Unspecified> {
         let private = EphemeralPrivateKey::generate(&X25519, &SystemRandom::new())?;
         let public = private.compute_public_key()?;
         Ok(OneTimeKey { private, public })
     }
 
     /// Returns the public key.
-    pub(super) fn public(&self) -> &[u8] {
+    pub fn public(&self) -> &[u8] {
         self.public.as_ref()
     }
 
-    /// Encrypts `content` for the owner of the public key `recipient`. Fails if that key is invalid.
-    pub(super) fn seal(self, recipient: &[u8], mut content: Vec<u8>) -> Result<Vec<u8>, Unspecified> {
+    /// Encrypts `content` for the owner of the public key `recipient`.
+    ///
+    /// # Errors
+    /// When that key is invalid.
+    pub fn seal(self, recipient: &[u8], mut content: Vec<u8>) -> Result<Vec<u8>, Unspecified> {
         let sender = self.public.as_ref();
         let cipher = cipher(self.private, recipient, &[sender, recipient])?;
         cipher.seal_in_place_append_tag(nonce(), Aad::empty(), &mut content)?;
         Ok([sender, &content].concat())
     }
 
-    /// Decrypts an envelope. Fails if it was altered, or sealed for another key.
-    pub(super) fn open(self, envelope: &[u8]) -> Result<Vec<u8>, Unspecified> {
+    /// Decrypts an envelope.
+    ///
+    /// # Errors
+    /// When it was altered, or sealed for another key.
+    pub fn open(self, envelope: &[u8]) -> Result<Vec<u8>, Unspecified> {
         let (sender, ciphertext) = envelope.split_at_checked(PUBLIC_KEY_LEN).ok_or(Unspecified)?;
         let cipher = cipher(self.private, sender, &[sender, self.public.as_ref()])?;
         let mut content = ciphertext.to_vec();

@@ -251,9 +251,14 @@ fn apply_options(
 /// Checks that the exchanges and queues that routing has found take a message from this client.
 fn check_destinations(shared: &mut Shared, publish: &Publish, more_keys: &[Bytes]) -> Result<(), Failure> {
     // The default exchange may be another's alternate.
-    if shared.client.services.security().checks_default_exchange
-        && (publish.exchange.is_empty() || shared.routes.further_exchanges().any(ShortStr::is_empty))
-    {
+    let is_by_name = publish.exchange.is_empty() || shared.routes.further_exchanges().any(ShortStr::is_empty);
+    let key = &publish.routing_key;
+    if is_by_name && types::mqtt_queues::is_subscription(key.as_bytes()) && !shared.client.administers() {
+        return Err(Failure::access_refused(format!(
+            "queue '{key}' belongs to an MQTT subscription: publish to the exchange of its topic instead"
+        )));
+    }
+    if is_by_name && shared.client.services.security().checks_default_exchange {
         let more = more_keys.iter().filter_map(|key| ShortStr::from_bytes(key.clone()).ok());
         for name in more.chain([publish.routing_key.clone()]).filter(|name| !reply_to::is_reserved(name.as_bytes())) {
             shared.client.check(Access::Write, Kind::Queue, &name)?;

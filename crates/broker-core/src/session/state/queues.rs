@@ -66,7 +66,7 @@ pub(super) fn check_claim(client: &mut Client, claim: &Claim) -> Result<(), Fail
     Ok(())
 }
 
-/// Returns what the client may do with the session if that is another user's.
+/// Returns what the client may do with the session if that is of a user who was deleted.
 pub(super) fn handover(client: &mut Client, claim: &Claim) -> Result<Handover, Failure> {
     if claim.is_clean {
         return Ok(Handover::Resume);

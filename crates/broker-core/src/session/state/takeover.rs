@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use metadata::Measure;
+use queue::{ClientPage, Command, KeyedCommand};
 use tokio::time::Instant;
+use types::ShortStr;
 
-use super::Asked;
+use super::{Asked, OWNER, client_id_lost};
 use crate::{
-    Client,
+    Client, Failure,
     session::{
         Protocol,
         caller::Caller,
@@ -31,6 +33,8 @@ const LINGER_MAX: Duration = Duration::from_secs(2);
 pub(crate) struct Waits {
     claimed_at: Option<Instant>,
     closed_at: Option<Instant>,
+    /// Set if the client id belongs to a user who was deleted.
+    is_owner_gone: bool,
 }
 
 impl Session {
@@ -52,6 +56,33 @@ impl Session {
     /// Returns whether the session waits for its predecessor. The queue does not have its consumer meanwhile.
     pub(crate) fn is_claim_waiting(&self) -> bool {
         self.waits.as_ref().is_some_and(|waits| waits.claimed_at.is_some())
+    }
+
+    /// Asks whose the client id is, after a claim was refused.
+    pub(super) fn ask_for_owner(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        id: ShortStr,
+        asked: Asked,
+    ) -> Result<(), Failure> {
+        let place = self.state_queue.ok_or_else(client_id_lost)?;
+        let command = Box::new(KeyedCommand::List { from: id, part: ShortStr::EMPTY, limit: 1 });
+        let command = Command::Keyed { queue: place.queue, number: OWNER, command };
+        self.declaring.ask(cx, &mut self.endpoint, caller, (place.group, command), Step::State(asked));
+        Ok(())
+    }
+
+    /// Takes the answer to that, and returns whether the claim is worth repeating.
+    pub(super) fn note_owner(&mut self, client: &Client, id: &ShortStr, page: &ClientPage) -> bool {
+        let owner = page.clients.iter().find(|session| session.id == *id).and_then(|session| session.user.as_ref());
+        let is_gone = owner.is_some_and(|owner| client.services.metadata().read().user(owner.as_bytes()).is_none());
+        self.waits.get_or_insert_default().is_owner_gone = is_gone;
+        is_gone
+    }
+
+    pub(super) fn is_owner_gone(&self) -> bool {
+        self.waits.as_ref().is_some_and(|waits| waits.is_owner_gone)
     }
 
     pub(super) fn claim_granted(&mut self) {

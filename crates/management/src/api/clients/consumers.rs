@@ -36,7 +36,7 @@ async fn of_vhost(
     Path(vhost): Path<String>,
 ) -> Outcome {
     has_stats(query.has_no_stats)?;
-    if app.broker.read_metadata().vhost(vhost.as_bytes()).is_none() {
+    if caller.sees_all() && app.broker.read_metadata().vhost(vhost.as_bytes()).is_none() {
         return Err(Failure::not_found());
     }
     let all = ClientsQuestion::all(ClientsOf::Consumers, raw);

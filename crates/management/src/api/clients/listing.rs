@@ -64,6 +64,11 @@ pub(super) async fn all(app: &App, question: ClientsQuestion) -> Vec<Value> {
     listing.items(0..listing.places.len()).await
 }
 
+/// Returns the number of items that are meant.
+pub(super) async fn count(app: &App, question: ClientsQuestion) -> u64 {
+    Listing::ask(app, &ListQuery::default(), question, 0).await.filtered.try_into().unwrap_or(u64::MAX)
+}
+
 /// Returns the one item that is meant.
 pub(super) async fn one(app: &App, question: ClientsQuestion) -> Option<Value> {
     let listing = Listing::ask(app, &ListQuery::default(), question, 1).await;

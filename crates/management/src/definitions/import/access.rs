@@ -13,7 +13,10 @@ use super::{
     Plan, Planned, Step,
     item::{Item, Result},
 };
-use crate::definitions::{bounds, hash};
+use crate::definitions::{Refused, bounds, hash};
+
+/// A pattern that matches nothing, not even the empty key.
+const NO_TOPIC: &str = ".^";
 
 pub(super) fn vhost(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     put_vhost(item, &item.name("name")?, plan)
@@ -105,6 +108,10 @@ fn password_hash(item: &Item<'_>, what: &str, plan: &mut Plan) -> Result<Option<
 
 pub(super) fn permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     let (user, vhost) = (item.name("user")?, item.vhost()?);
+    let withheld = item.frame.withheld.borrow();
+    if withheld.is_everybody || withheld.users.contains(&user) {
+        return Err(item.error("topic permissions that may narrow them cannot be understood: correct those first"));
+    }
     let pattern = |key| checked_pattern(item, key);
     let permissions =
         Permissions { configure: pattern("configure")?, write: pattern("write")?, read: pattern("read")? };
@@ -113,13 +120,21 @@ pub(super) fn permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     Ok(())
 }
 
+/// Without a topic permission a user has all topics, so a refused one cannot just be left out.
 pub(super) fn topic_permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
-    let (user, vhost, exchange) = (item.name("user")?, item.vhost()?, item.name_or_empty("exchange")?);
-    let permissions = TopicPermissions { write: topic_pattern(item, "write")?, read: topic_pattern(item, "read")? };
+    let user = item.name("user").inspect_err(|_| item.frame.withheld.borrow_mut().is_everybody = true)?;
+    let place = item.vhost().and_then(|vhost| Ok((vhost, item.name_or_empty("exchange")?)));
+    let (vhost, exchange) = place.inspect_err(|_| item.frame.withheld.borrow_mut().users.extend([user.clone()]))?;
+    let (write, read) = (topic_pattern(item, "write"), topic_pattern(item, "read"));
+    let or_nothing = |pattern: &Result<String>| pattern.as_deref().unwrap_or(NO_TOPIC).to_owned();
+    let permissions = TopicPermissions { write: or_nothing(&write), read: or_nothing(&read) };
     let what = format!("topic permissions of user '{user}' in vhost '{vhost}'");
     let set = SetTopicPermissions { user, vhost, exchange, permissions };
     plan.change(what, Command::SetTopicPermissions(set));
-    Ok(())
+    write
+        .and(read)
+        .map(drop)
+        .map_err(|refused| Refused { reason: refused.reason + "; it now permits no topic", ..refused })
 }
 
 /// Returns a pattern after checking it, since the machine does not.

@@ -15,6 +15,8 @@ const KEY_CHARS_MAX: usize = 40;
 pub(super) struct UnknownKeys {
     first: Vec<String>,
     count: usize,
+    /// Set if one is probably meant to be `topic_permissions`.
+    pub(super) has_topics: bool,
 }
 
 impl UnknownKeys {
@@ -24,6 +26,7 @@ impl UnknownKeys {
             return;
         }
         self.count += 1;
+        self.has_topics |= key.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("topic"));
         if self.first.len() < NAMED_MAX {
             self.first.push(key.chars().take(KEY_CHARS_MAX).collect());
         }
@@ -37,7 +40,7 @@ impl Planner<'_> {
         if !self.is_of_one_vhost && !names.iter().any(|name| self.fields.contains_key(*name)) {
             plan.refused.push(refused("definitions", &format!("they have none of the sections {}", names.join(", "))));
         }
-        let UnknownKeys { first, count } = &self.unknown;
+        let UnknownKeys { first, count, .. } = &self.unknown;
         if *count > 0 {
             plan.warnings.push(format!("unknown sections were skipped ({count}): '{}'", first.join("', '")));
         }

@@ -60,3 +60,16 @@ pub(crate) fn rows(app: &App) -> Vec<Row<Counts>> {
     }
     rows
 }
+
+/// Returns the sum of those rows, which names no virtual host. Blocks.
+pub(crate) fn total(app: &App) -> Vec<Row<Counts>> {
+    let add = |mut sum: Counts, more: Counts| {
+        sum.state.connected_sessions += more.state.connected_sessions;
+        sum.state.offline_sessions += more.state.offline_sessions;
+        sum.state.ready += more.state.ready;
+        sum.state.ready_bytes += more.state.ready_bytes;
+        sum.subscriptions += more.subscriptions;
+        sum
+    };
+    rows(app).into_iter().map(|row| row.of).reduce(add).into_iter().flat_map(Row::only).collect()
+}

@@ -22,9 +22,7 @@ pub(super) fn convert(conversion: &mut Conversion, name: Option<&str>) {
         conversion.set("cluster.nodes", entries);
         conversion.set("listen.peer", peer.unwrap_or_else(|| format!("*:{port}")));
         conversion.check("cluster.nodes names RabbitMQ's hosts: change it if the nodes run on other servers");
-        conversion.check(
-            "there is no Erlang cookie: unless peer_tls.mode is \"required\", anyone who reaches listen.peer controls the cluster",
-        );
+        conversion.check("all nodes need the same secret, in place of the Erlang cookie: set cluster.secret_file");
         match &name {
             Some(name) if nodes.iter().any(|(host, _)| host == name) => {}
             Some(name) => conversion.check(format!("node.name is {name}, which is not in cluster.nodes")),

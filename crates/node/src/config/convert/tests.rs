@@ -78,7 +78,7 @@ fn a_tls_only_cluster_stays_one() {
     assert_reports(
         &converted,
         &[
-            "peer_tls.mode",
+            "cluster.secret_file",
             "\"required\" also applies to HTTPS",
             "max_message_size is reduced",
             "stream.advertised_host has RabbitMQ's value",

@@ -43,7 +43,7 @@ struct World {
 impl World {
     fn new() -> Self {
         let (sent, observer) = (Arc::<Sent>::default(), Arc::<Observer>::default());
-        let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 7, hold: crate::config::Hold::None };
+        let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 7, ..Local::default() };
         let peers = Arc::new(Peers::new(Environment::default().network, Environment::default().threads, local, &[]));
         let members = Arc::new(Members::new(NODE, metadata::Cluster::default()));
         let others = Others { peers, route: sent.clone(), liveness: Arc::default(), members };

@@ -12,7 +12,7 @@ const HERE: NodeId = NodeId(1);
 const THERE: NodeId = NodeId(2);
 
 fn counts() -> (Counts, Arc<Liveness>) {
-    let local = Local { cluster_id: Bytes::from_static(b"c"), node: HERE, boot: 1, hold: crate::config::Hold::None };
+    let local = Local { cluster_id: Bytes::from_static(b"c"), node: HERE, boot: 1, ..Local::default() };
     let liveness = Arc::new(Liveness::default());
     (
         Counts::new(

@@ -78,7 +78,7 @@ fn context_with(store: Arc<SimStore>, peers: Vec<PeerAddress>) -> Context {
         checkpoints: Checkpoints::default(),
         environment: Environment::default(),
     };
-    let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1, hold: crate::config::Hold::None };
+    let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1, ..Local::default() };
     let peers = Peers::new(Arc::clone(&config.environment.network), config.environment.threads.clone(), local, &peers);
     Context {
         lane: 0,

@@ -314,7 +314,7 @@ fn a_cluster_that_was_founded_before_is_joined_and_no_other_is_founded() {
     let wiped = || three().map(|founding| founding.knowing("1a2b"));
     let [a, b, c] = wiped();
     let missing = found_nothing(&a, &[&b, &c]);
-    assert_eq!(missing, ["a member of the cluster 1a2b, which cluster.id says is founded"]);
+    assert_eq!(missing, ["a member of the cluster 1a2b"]);
     // One that does not know it founds nothing either: the others take no part.
     let [unaware, _, _] = three();
     assert!(!found_nothing(&unaware, &[&b, &c]).is_empty());
