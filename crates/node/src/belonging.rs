@@ -26,6 +26,8 @@ pub(crate) struct Belonging {
     data_dir: PathBuf,
     /// Whether the record keeps an empty node from founding a cluster.
     is_binding: bool,
+    /// Set if the settings name no other node.
+    is_unclustered: bool,
 }
 
 impl Belonging {
@@ -54,7 +56,8 @@ impl Belonging {
         if !has_data && !binding.is_some_and(|record| record.is_open) {
             cluster_secret::note_closed(&config.node.data_dir)?;
         }
-        Ok(Belonging { is_binding: binding.is_some(), state, record, data_dir: config.node.data_dir.clone() })
+        let (is_binding, is_unclustered) = (binding.is_some(), config.is_unclustered);
+        Ok(Belonging { is_binding, is_unclustered, state, record, data_dir: config.node.data_dir.clone() })
     }
 
     /// Names the cluster that an empty node has to join, and says how to start anew. Empty: it may found one.
@@ -104,6 +107,10 @@ impl Belonging {
         if !record.is_open {
             secret.map(ClusterSecret::close).transpose()?;
             cluster_secret::note_closed(&self.data_dir)?;
+        }
+        // A package starts such a node by itself. Its record would keep it from founding the cluster that it is set up for.
+        if self.is_unclustered && record.peers.is_empty() {
+            return self.state.forget_record().map(drop);
         }
         record.is_open = !cluster_secret::is_noted_closed(&self.data_dir)?;
         // So that a start on a full disk writes nothing.

@@ -151,7 +151,9 @@ impl StateDir {
     pub(crate) fn forget_record(&self) -> anyhow::Result<bool> {
         let file = self.own_file("toml");
         let is_there = data_dir::exists(&file)?;
-        damage::remove_note(&file).with_context(|| format!("cannot remove {}", file.display()))?;
+        if is_there {
+            damage::remove_note(&file).with_context(|| format!("cannot remove {}", file.display()))?;
+        }
         Ok(is_there)
     }
 

@@ -15,6 +15,7 @@ use self::choice::Candidate;
 use super::{
     audit::with_detail,
     body::Body,
+    caller::Caller,
     moves::{self, Position},
     path::Names,
     warnings::with_warnings,
@@ -65,7 +66,7 @@ pub(super) fn routes() -> Routes {
         .delete(Administrator, "Returns 204 if the node has no replicas, or 400", shrink)
 }
 
-async fn status(State(app): State<App>, Names([vhost, name]): Names<2>) -> Outcome {
+async fn status(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>) -> Outcome {
     let cluster = app.view.cluster();
     let group = group_of(&app, &cluster, &vhost, &name)?;
     let term = |node: &str| {
@@ -76,8 +77,9 @@ async fn status(State(app): State<App>, Names([vhost, name]): Names<2>) -> Outco
             (false, _) => "noproc",
         }
     };
-    let logs =
-        if GroupId(group.id).local_node().is_some() { Vec::new() } else { app.view.logs_of(GroupId(group.id)).await };
+    // The log is that of all queues in the group, so its indexes count the work of other tenants.
+    let shows_logs = caller.sees_all() && GroupId(group.id).local_node().is_none();
+    let logs = if shows_logs { app.view.logs_of(GroupId(group.id)).await } else { Vec::new() };
     let member = |node: &String| {
         let mut member = json!({
             "Node Name": node, "Raft State": term(node),

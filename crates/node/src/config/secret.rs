@@ -60,8 +60,8 @@ impl Config {
         if !self.peer_tls.certificate.as_os_str().is_empty() {
             return Some(format!("peer_tls.certificate is not used, because peer_tls.mode is {mode}"));
         }
-        let is_short =
-            split_secrets(&cluster.secret).is_ok_and(|all| all.iter().any(|one| one.chars().count() < LENGTH_MIN));
+        let secrets = split_secrets(&cluster.secret).or_else(|_| read_secrets(&cluster.secret_file));
+        let is_short = secrets.is_ok_and(|all| all.iter().any(|one| one.chars().count() < LENGTH_MIN));
         is_short.then(|| format!("the cluster secret has fewer than {LENGTH_MIN} characters, so it may be guessed"))
     }
 }

@@ -6,8 +6,7 @@ const STOP: &str =
     "a node is one process: stop it with SIGTERM (systemctl stop, docker stop), and start it with 'quorate server'";
 pub(crate) const MEMBERS: &str = "a node joins a cluster when it starts with an empty data directory and cluster.seeds, the addresses of the cluster's \
                        nodes; use 'quorate ctl cluster' to watch it join, and to remove nodes";
-const RESET: &str =
-    "stop the node and remove its data directory; use 'export_definitions' first to keep the cluster's definitions";
+const RESET: &str = "stop the node and run 'quorate reset' with its settings; use 'export_definitions' first to keep the cluster's definitions";
 pub(crate) const ERLANG: &str =
     "this broker does not run on Erlang; use 'status', 'report' or the metrics at /metrics to inspect a node";
 const LOGS: &str =
