@@ -84,7 +84,7 @@ class Node:
             link.symlink_to(self.binary)
         return subprocess.run(
             [link, *arguments],
-            env={"QUORATE_CTL_NODE": f"http://{HOST}:{self.ports['http']}"},
+            env={"QUORATE_CTL_NODE": f"http://{HOST}:{self.ports['http']}", "HOME": str(self.folder)},
             cwd=self.folder,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -111,7 +111,7 @@ def running(binary: Path, folder: Path, port_offset: int) -> Iterator[Node]:
     config.write_text("".join(lines))
     with log.open("w") as output:
         process = subprocess.Popen(
-            [binary, "server", "--config", config], env={}, cwd=folder, stdout=output, stderr=output
+            [binary, "server", "--config", config], env={"HOME": str(folder)}, cwd=folder, stdout=output, stderr=output
         )
 
     def is_ready() -> bool:

@@ -10,7 +10,7 @@ from typing import Any
 import pika
 import rstream
 
-from brokers import HOST, PORTS, TIMEOUT_S, Cluster, until
+from brokers import GUEST, HOST, PORTS, TIMEOUT_S, Cluster, until
 from sites import Site
 from stream_clients import Stream
 
@@ -66,7 +66,7 @@ class Nodes(Cluster):
     def place(self, path: str) -> Any:
         """Returns the answer of a route that every release has below `/quorate/v1`."""
         with contextlib.closing(http.client.HTTPConnection(HOST, self.http, TIMEOUT_S)) as connection:
-            connection.request("GET", f"/quorate/v1/{path}")
+            connection.request("GET", f"/quorate/v1/{path}", headers=GUEST)
             return json.load(connection.getresponse())
 
     def port(self, kind: str) -> int:

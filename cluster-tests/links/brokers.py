@@ -8,6 +8,7 @@ import json
 import os
 import signal
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -18,6 +19,10 @@ BINARY = os.environ["QUORATE_BINARY"]
 TIMEOUT_S = 120
 # Below the ports that the kernel hands out, so that a node finds its own free again after a restart.
 PORTS = itertools.count(12000 + int(os.environ.get("PORT_OFFSET", "0")))
+# Nodes keep their secret and the record of their cluster here, until the tests end.
+STATE = tempfile.TemporaryDirectory(prefix="quorate-state-")
+ENVIRONMENT = {"XDG_STATE_HOME": STATE.name}
+GUEST = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
 
 
 def until[T](probe: Callable[[], T | None], what: object = "a condition", seconds: float = TIMEOUT_S) -> T:
@@ -30,7 +35,9 @@ def until[T](probe: Callable[[], T | None], what: object = "a condition", second
 
 
 def quorate(*words: str | Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([BINARY, *words], env={}, capture_output=True, text=True, timeout=10 * TIMEOUT_S, check=False)
+    return subprocess.run(
+        [BINARY, *words], env=ENVIRONMENT, capture_output=True, text=True, timeout=10 * TIMEOUT_S, check=False
+    )
 
 
 class Broker:
@@ -87,7 +94,7 @@ class Cluster(Broker):
         for name in names:
             with (self.folder / f"{name}.log").open("a") as log:
                 command = [binary or BINARY, "server", "--config", str(self.folder / f"{name}.toml")]
-                self.processes[name] = subprocess.Popen(command, env=variables, stdout=log, stderr=log)
+                self.processes[name] = subprocess.Popen(command, env=ENVIRONMENT | variables, stdout=log, stderr=log)
         self._choose_node()
 
     def stop(self, name: str) -> None:

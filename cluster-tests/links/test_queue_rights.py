@@ -1,4 +1,4 @@
-"""AMQP and the HTTP API allow the same on each kind of queue, and `management.public_metrics` guards what it names."""
+"""AMQP and the HTTP API allow the same on each kind of queue, and only totals are shown without a login."""
 
 import base64
 import contextlib
@@ -46,13 +46,14 @@ ROUTES = {
     "delete": ("delete", "DELETE", "queues/{}", None),
 }
 MQTT, PROMETHEUS = next(PORTS), next(PORTS)
+TOKEN = "the-token-of-the-scraper"
 NUMBERS = itertools.count()
 
 
 @pytest.fixture(scope="module")
 def node(new_cluster):
     listeners = f'listen.mqtt = "{HOST}:{MQTT}"\nlisten.prometheus = "{HOST}:{PROMETHEUS}"'
-    with new_cluster(1, f"{listeners}\nmanagement.public_metrics = false") as cluster:
+    with new_cluster(1, f"{listeners}\nmanagement.metrics_token = '{TOKEN}'") as cluster:
         for name, (tags, _) in USERS.items():
             cluster.api("PUT", f"users/{name}", {"password": name, "tags": tags})
         yield cluster
@@ -130,26 +131,39 @@ def test_http_allows_what_amqp_allows(site, kind):
     assert over_amqp == {user: ALLOWED[kind].get(user, set()) for user in USERS}
 
 
-def status_of(port, path, user=None):
-    headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:{user}".encode()).decode()} if user else {}
+def status_of(port, path, user=None, **headers):
+    if user:
+        headers["Authorization"] = "Basic " + base64.b64encode(f"{user}:{user}".encode()).decode()
     with contextlib.closing(http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)) as connection:
         connection.request("GET", path, headers=headers)
         return connection.getresponse().status
 
 
-METRICS = ["/metrics", "/metrics/", "/metrics/per-object", "/metrics/detailed", "/metrics/memory-breakdown"]
+TOTALS = ["/metrics", "/metrics/", "/metrics/memory-breakdown"]
+WITH_NAMES = ["/metrics/per-object", "/metrics/detailed"]
 
 
-def test_metrics_on_the_management_port_need_a_monitoring_user(node, site):
+def test_names_on_the_management_port_need_a_monitoring_user_or_the_token(node, site):
     site.queue("q")
     node.api("PUT", "users/monitor", {"password": "monitor", "tags": "monitoring"})
-    for path in [*METRICS, "/quorate/v1/cluster", f"/quorate/v1/queues/{site.name}/q"]:
+    for path in [*WITH_NAMES, "/quorate/v1/cluster", f"/quorate/v1/queues/{site.name}/q"]:
         assert [status_of(node.http, path, user) for user in (None, "all", "monitor")] == [401, 401, 200], path
+        assert [status_of(node.http, path, Authorization=f"Bearer {one}") for one in (TOKEN, "x")] == [200, 401], path
+    assert status_of(node.http, "/api/overview", Authorization=f"Bearer {TOKEN}") == 401
 
 
-def test_probes_and_the_prometheus_port_need_no_login(node):
-    for path in "/health/live", "/health/ready", "/healthz/live", "/healthz/ready", "/healthz/startup":
+def test_probes_and_totals_need_no_login(node):
+    for path in "/health/live", "/health/ready", "/healthz/live", "/healthz/ready", "/healthz/startup", *TOTALS:
         assert status_of(node.http, path) == 200, path
-    for path in METRICS:
+
+
+def test_the_prometheus_port_shows_names_only_to_its_own_machine(node):
+    for path in TOTALS + WITH_NAMES:
         assert status_of(PROMETHEUS, path) == 200, path
+        assert status_of(PROMETHEUS, path, Forwarded="for=203.0.113.7") == (200 if path in TOTALS else 401), path
     assert status_of(PROMETHEUS, "/quorate/v1/cluster") == 404
+
+
+def test_public_metrics_opens_the_names(new_cluster):
+    with new_cluster(1, "management.public_metrics = true") as cluster:
+        assert {status_of(cluster.http, path) for path in [*WITH_NAMES, "/quorate/v1/cluster"]} == {200}

@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import subprocess
+import tempfile
 from pathlib import Path
 
 from report import Failure, retry, run, tail
@@ -80,6 +81,7 @@ class Cluster:
         self.kill(*self.nodes)
         for number in self.numbers:
             shutil.rmtree(data_directory(number), ignore_errors=True)
+            run(["quorate", "reset", "--data-dir", data_directory(number)])
         self.start(*self.numbers)
 
     def start(self, *numbers: int) -> None:
@@ -102,7 +104,8 @@ class Cluster:
         if self.spare is not None:
             self.spare.kill()
         script = f"{NODE_MOUNTS} && cd /var/lib && exec {command}"
-        self.spare = Server(["unshare", "--mount", "sh", "-c", script], SPARE_HTTP, {**os.environ, **SPARE_PORTS})
+        environment = {**os.environ, **SPARE_PORTS, "XDG_STATE_HOME": tempfile.mkdtemp(dir=Path.home())}
+        self.spare = Server(["unshare", "--mount", "sh", "-c", script], SPARE_HTTP, environment)
         self.spare.wait_until_ready()
 
 

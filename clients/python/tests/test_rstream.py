@@ -53,7 +53,7 @@ def test_operators_see_publishers_consumers_and_offsets_on_all_nodes(cluster: Cl
         until(lambda: [one.get("offset_lag") for one in cluster.api("GET", f"consumers/{vhost}")] == [3])
         shown = cluster.ctl("streams", "consumers", "--vhost", vhost, "--format", "tabs").stdout
         assert "\tAMQP 0-9-1\tup\t1\t3\t" in shown and "\tgroup\tstream\tsingle_active\t4\t0\t" in shown, shown
-        page = web.get(f"{cluster.address()}/metrics/per-object").text
+        page = web.get(f"{cluster.address()}/metrics/per-object", auth=("guest", "guest")).text
         assert f'rabbitmq_stream_consumer_max_offset_lag{{vhost="{vhost}",queue="s"}} 3\n' in page
         assert 'consumer="slow",name=""} 3\n' in page
 

@@ -130,6 +130,11 @@ impl Api {
         self.get("/api/upgrade")
     }
 
+    /// Returns the secret that a new node needs.
+    pub(crate) fn secret(&self) -> Result<String> {
+        Ok(self.get("/api/cluster/secret")?["secret"].as_str().context("the secret is not told")?.to_owned())
+    }
+
     /// Stores a hold, which keeps the cluster at its data format.
     pub(crate) fn hold_upgrade(&self) -> Result<()> {
         self.put("/api/upgrade/hold", &json!({}))

@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from brokers import HOST, TIMEOUT_S, Broker, Cluster
+from brokers import GUEST, HOST, TIMEOUT_S, Broker, Cluster
 from differential.compare import Difference
 
 
@@ -18,7 +18,7 @@ class Scrape:
         self.samples: Counter[tuple[str, str]] = Counter()
         for port in ports:
             with contextlib.closing(http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)) as connection:
-                connection.request("GET", path)
+                connection.request("GET", path, headers=GUEST)
                 response = connection.getresponse()
                 assert response.status == 200, path
                 self._add(response.read().decode(), vhost)

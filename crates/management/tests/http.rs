@@ -243,7 +243,15 @@ async fn send(server: &Server, request: &str) -> (u16, String, String) {
 }
 
 async fn get(server: &Server, path: &str) -> (u16, Value) {
-    let (status, head, body) = send(server, &format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n")).await;
+    get_with(server, path, "").await
+}
+
+async fn get_with_token(server: &Server, path: &str) -> (u16, Value) {
+    get_with(server, path, "authorization: Bearer secret\r\n").await
+}
+
+async fn get_with(server: &Server, path: &str, headers: &str) -> (u16, Value) {
+    let (status, head, body) = send(server, &format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n")).await;
     assert!(head.contains("content-type: application/json"), "{head}");
     (status, serde_json::from_str(&body).unwrap())
 }
@@ -267,7 +275,7 @@ async fn readiness_is_the_views_and_names_every_reason() {
 #[tokio::test]
 async fn a_queue_is_found_by_its_percent_encoded_vhost_and_name() {
     let server = start(&[]).await;
-    let (status, queue) = get(&server, "/quorate/v1/queues/%2F/a%2Fb%20c").await;
+    let (status, queue) = get_with_token(&server, "/quorate/v1/queues/%2F/a%2Fb%20c").await;
     assert_eq!(status, 200);
     let members = json!(["node1", "node2", "node3"]);
     let expected = json!({ "name": "a/b c", "vhost": "/", "group": 4, "leader": "node2", "members": members });
@@ -278,14 +286,14 @@ async fn a_queue_is_found_by_its_percent_encoded_vhost_and_name() {
 async fn an_unknown_queue_is_404_and_a_name_that_is_not_utf_8_is_400() {
     let server = start(&[]).await;
     let expected = json!({ "error": "no queue 'x' in vhost '/'" });
-    assert_eq!(get(&server, "/quorate/v1/queues/%2F/x").await, (404, expected));
-    assert_eq!(get(&server, "/quorate/v1/queues/%2F/%ff").await.0, 400);
+    assert_eq!(get_with_token(&server, "/quorate/v1/queues/%2F/x").await, (404, expected));
+    assert_eq!(get_with_token(&server, "/quorate/v1/queues/%2F/%ff").await.0, 400);
 }
 
 #[tokio::test]
 async fn the_cluster_lists_nodes_and_groups() {
     let server = start(&[]).await;
-    let (status, cluster) = get(&server, "/quorate/v1/cluster").await;
+    let (status, cluster) = get_with_token(&server, "/quorate/v1/cluster").await;
     assert_eq!(status, 200);
     let nodes = json!([{
         "id": 1, "name": "node1", "address": "127.0.0.1:25672", "live": true, "state": "up", "replicas": 1, "leads": [0],
@@ -300,7 +308,7 @@ async fn nodes_are_shown_with_the_zones_that_are_known() {
     let others = vec![NodeView { id, name, address, live: true, state: "up", replicas: 0, leads: Vec::new() }];
     let zones = BTreeMap::from([(2, "west-1".to_owned())]);
     let server = start_with(Fake { others, zones, ..Fake::default() }).await;
-    let (_, cluster) = get(&server, "/quorate/v1/cluster").await;
+    let (_, cluster) = get_with_token(&server, "/quorate/v1/cluster").await;
     assert_eq!([&cluster["nodes"][0]["zone"], &cluster["nodes"][1]["zone"]], [&Value::Null, &json!("west-1")]);
 }
 
@@ -309,7 +317,7 @@ async fn the_cluster_says_that_a_majority_is_lost_who_is_missing_and_what_is_ref
     let (groups, missing, refused) = (vec![0, 3], vec!["node2".to_owned()], "all".to_owned());
     let lost_majority = Some(LostMajorityView { groups, missing, refused });
     let server = start_with(Fake { lost_majority, ..Fake::default() }).await;
-    let (_, cluster) = get(&server, "/quorate/v1/cluster").await;
+    let (_, cluster) = get_with_token(&server, "/quorate/v1/cluster").await;
     assert_eq!(cluster["lost_majority"], json!({"groups": [0, 3], "missing": ["node2"], "refused": "all"}));
 }
 
@@ -349,7 +357,7 @@ async fn orders_to_the_cluster_are_answered_with_what_was_done_or_why_not() {
 async fn replicas_are_shown_to_administrators_alone() {
     let server = start(&[]).await;
     assert_eq!(get(&server, "/api/quorate/replicas").await.0, 401);
-    let request = "GET /api/quorate/replicas HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\n\r\n";
+    let request = "GET /api/quorate/replicas HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer secret\r\n\r\n";
     let (status, _, body) = send(&server, request).await;
     let replicas = json!([{ "group": 4, "applied": 17, "digest": "00000000000000ab" }]);
     assert_eq!((status, serde_json::from_str::<Value>(&body).unwrap()), (200, replicas));
@@ -359,7 +367,7 @@ async fn replicas_are_shown_to_administrators_alone() {
 async fn unknown_paths_and_methods_answer_json() {
     let server = start(&[]).await;
     assert_eq!(get(&server, "/nothing").await, (404, json!({ "error": "no such path" })));
-    let (status, _, body) = send(&server, "DELETE /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let (status, _, body) = send(&server, "DELETE /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert_eq!(status, 405);
     assert_eq!(serde_json::from_str::<Value>(&body).unwrap(), json!({ "error": "this method is not supported here" }));
 }
@@ -367,7 +375,7 @@ async fn unknown_paths_and_methods_answer_json() {
 #[tokio::test]
 async fn a_large_body_is_refused_before_it_is_sent() {
     let server = start(&[]).await;
-    let request = "GET /health/live HTTP/1.1\r\nhost: x\r\ncontent-length: 1000000000\r\n\r\n";
+    let request = "GET /health/live HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1000000000\r\n\r\n";
     assert_eq!(send(&server, request).await.0, 413);
 }
 
@@ -403,16 +411,16 @@ async fn a_server_tells_what_its_node_waits_for_until_it_is_opened() {
     assert_eq!(get(&server, "/api/health/checks/virtual-hosts").await, (503, fails));
     let not_yet = json!({ "error": "service_unavailable", "reason": "this node is still starting: waiting for b" });
     assert_eq!(get(&server, "/api/cluster").await, (503, not_yet.clone()));
-    assert_eq!(get(&server, "/quorate/v1/cluster").await, (503, not_yet));
-    assert_eq!(send(&server, "GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await.0, 200);
-    let large = "POST /api/definitions HTTP/1.1\r\nhost: x\r\ncontent-length: 1000000000\r\n\r\n";
+    assert_eq!(get_with_token(&server, "/quorate/v1/cluster").await, (503, not_yet));
+    assert_eq!(send(&server, "GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await.0, 200);
+    let large = "POST /api/definitions HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1000000000\r\n\r\n";
     assert_eq!(send(&server, large).await.0, 413);
 
     starting.open(Arc::new(Fake::default()), broker(), "secret".to_owned());
     assert_eq!(get(&server, "/health/ready").await.0, 200);
     assert_eq!(get(&server, "/healthz/startup").await.0, 200);
     assert_eq!(get(&server, "/api/cluster").await.0, 401);
-    assert_eq!(get(&server, "/quorate/v1/cluster").await.0, 200);
+    assert_eq!(get_with_token(&server, "/quorate/v1/cluster").await.0, 200);
     server.shutdown.cancel();
     assert!(server.ended.await.unwrap());
 }
@@ -441,19 +449,19 @@ async fn a_scrape_shows_refreshed_gauges_and_the_count_of_requests() {
     });
     let server = Server { address, shutdown, ended };
 
-    let first = send(&server, "GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let first = send(&server, "GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert_eq!(first.0, 200);
     assert!(first.1.contains("content-type: text/plain; version=0.0.4"), "{}", first.1);
     assert!(first.2.contains("refreshed 1"), "{}", first.2);
 
-    let second = send(&server, "GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let second = send(&server, "GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert!(second.2.contains("quorate_http_requests_total{route=\"/metrics\",status=\"200\"} "), "{}", second.2);
 
     // A client cannot grow the metrics with names that it makes up.
     for path in ["/made-up/1", "/made-up/2", "/api/made-up"] {
         assert_eq!(get(&server, path).await.0, 404);
     }
-    let third = send(&server, "GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let third = send(&server, "GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert!(third.2.contains("quorate_http_requests_total{route=\"none\",status=\"404\"} "), "{}", third.2);
     assert!(!third.2.contains("made-up"), "{}", third.2);
     server.shutdown.cancel();
@@ -486,20 +494,20 @@ async fn send_in_turn(server: &Server, requests: &[&str]) -> Vec<String> {
 #[tokio::test]
 async fn a_client_that_says_who_it_is_keeps_its_connection() {
     let server = start(&[]).await;
-    let request = "GET /health/live HTTP/1.1\r\nhost: x\r\nuser-agent: test\r\n\r\n";
+    let request = "GET /health/live HTTP/1.1\r\nhost: localhost\r\nuser-agent: test\r\n\r\n";
     let heads = send_in_turn(&server, &[request, request, request]).await;
     assert!(
         heads.iter().all(|head| head.starts_with("http/1.1 200") && !head.contains("connection: close")),
         "{heads:?}"
     );
-    let (status, head, _) = send(&server, "GET /health/live HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let (status, head, _) = send(&server, "GET /health/live HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert!(status == 200 && head.contains("connection: close"), "{head}");
 }
 
 #[tokio::test]
 async fn options_names_the_methods_of_a_path_without_a_login() {
     let server = start(&[]).await;
-    let (status, head, _) = send(&server, "OPTIONS /api/vhosts/x HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let (status, head, _) = send(&server, "OPTIONS /api/vhosts/x HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     let allow = head.lines().find_map(|line| line.strip_prefix("allow: ")).unwrap_or_default().to_ascii_uppercase();
     let mut methods: Vec<&str> = allow.split(',').map(str::trim).collect();
     methods.sort_unstable();
@@ -516,7 +524,8 @@ async fn errors_under_api_have_one_form() {
         ("GET /api/vhosts/%ff", 400, "bad_request"),
         ("GET /api/nodes?page=x", 400, "bad_request"),
     ] {
-        let (answered, head, body) = send(&server, &format!("{request} HTTP/1.1\r\nhost: x\r\n{login}\r\n\r\n")).await;
+        let (answered, head, body) =
+            send(&server, &format!("{request} HTTP/1.1\r\nhost: localhost\r\n{login}\r\n\r\n")).await;
         let body: Value = serde_json::from_str(&body).unwrap_or_else(|_| panic!("{request}: {head} {body}"));
         assert_eq!((answered, body["error"].as_str()), (status, Some(error)), "{request}");
         assert!(body["reason"].is_string() && head.contains("cache-control: no-cache"), "{request} {head}");
@@ -526,9 +535,9 @@ async fn errors_under_api_have_one_form() {
 #[tokio::test]
 async fn only_who_shows_no_password_is_asked_for_one() {
     let server = start(&[]).await;
-    let (status, head, _) = send(&server, "GET /api/whoami HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let (status, head, _) = send(&server, "GET /api/whoami HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert!(status == 401 && head.contains("www-authenticate: basic"), "{head}");
-    let wrong = "GET /api/whoami HTTP/1.1\r\nhost: x\r\nauthorization: Bearer wrong\r\n\r\n";
+    let wrong = "GET /api/whoami HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer wrong\r\n\r\n";
     let (status, head, _) = send(&server, wrong).await;
     assert!(status == 401 && !head.contains("www-authenticate"), "{head}");
 }

@@ -68,6 +68,7 @@ impl Nodes {
             self.places.iter().map(|place| format!("{}={}", place.name, here(place.ports[2]))).collect();
         let mut command = Command::new(BINARY);
         command.arg("server").arg("--definitions-file").arg(self.file()).arg("--data-dir").arg(&place.data);
+        command.env("XDG_STATE_HOME", self.folder.path());
         command.args(["--name", &place.name, "--cluster-nodes", &nodes.join(",")]);
         command.args([
             "--amqp",
@@ -265,4 +266,14 @@ fn the_state_queue_of_mqtt_is_not_exported() {
     assert!(nodes.has_queue(0, "amq.state"));
     let exported = nodes.ctl(0, &["definitions", "export"]);
     assert!(exported.contains("jobs") && !exported.contains("amq.state"), "{exported}");
+}
+
+#[test]
+fn guest_is_left_out_beside_the_administrator_of_a_file() {
+    for (tags, has_guest) in [("administrator", false), ("monitoring", true)] {
+        let mut nodes = Nodes::new(1);
+        nodes.write(&format!(r#"{{"users": [{{"name": "own", "password": "s3cret", "tags": "{tags}"}}]}}"#));
+        nodes.start();
+        assert_eq!(nodes.ctl(0, &["users", "list"]).contains("guest"), has_guest, "{tags}");
+    }
 }

@@ -67,6 +67,7 @@ impl Node {
         let [amqp, http, peer] = [(); 3].map(|()| format!("127.0.0.1:{}", reserve_port()));
         let mut command = Command::new(BINARY);
         command.args(["server", "--amqp", &amqp, "--http", &http, "--peer", &peer, "--storage-memory-mb", "64"]);
+        command.env("XDG_STATE_HOME", folder.path());
         let command = command.arg("--data-dir").arg(folder.path()).stdout(Stdio::null()).stderr(Stdio::null());
         let node = Node { process: command.spawn().unwrap(), folder, http };
         let start = Instant::now();
@@ -98,7 +99,7 @@ impl Node {
             name => format!("authorization: Basic {}\r\n", STANDARD.encode(format!("{name}:secret"))),
         };
         let length = BODY.len();
-        let head = format!("{method} {path} HTTP/1.1\r\nhost: x\r\n{login}content-type: application/json\r\n");
+        let head = format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n{login}content-type: application/json\r\n");
         stream.write_all(format!("{head}content-length: {length}\r\n\r\n{BODY}").as_bytes()).ok()?;
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).ok()?;

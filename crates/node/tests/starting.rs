@@ -74,6 +74,7 @@ impl Cluster {
     fn run(&self, node: usize, command: &mut Command) -> Running {
         let log =
             (0..).map(|run| self.folder.path().join(format!("log{node}.{run}"))).find(|log| !log.exists()).unwrap();
+        command.env("XDG_STATE_HOME", self.folder.path());
         let process = command.args(self.arguments(node)).stdout(Stdio::null()).stderr(File::create(&log).unwrap());
         Running { process: process.spawn().unwrap(), log }
     }
@@ -81,7 +82,7 @@ impl Cluster {
     /// Status and body; `None` when nobody listens.
     fn get(&self, node: usize, path: &str) -> Option<(u16, String)> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.ports[node][1])).ok()?;
-        stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").as_bytes()).ok()?;
+        stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n").as_bytes()).ok()?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer).ok()?;
         let (head, body) = answer.split_once("\r\n\r\n")?;

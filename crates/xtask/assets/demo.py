@@ -10,6 +10,7 @@ not confirmed. Then consumes everything from another node. Says what it does on 
 output.
 """
 
+import base64
 import collections
 import json
 import logging
@@ -54,7 +55,8 @@ def parameters(node):
 
 def leader_of(node, queue):
     base = f"https://{node['https']}" if TLS else f"http://{node['http']}"
-    url = f"{base}/quorate/v1/queues/%2F/{queue}"
+    login = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
+    url = urllib.request.Request(f"{base}/quorate/v1/queues/%2F/{queue}", headers=login)
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=TLS))
     for _ in range(50):
         with direct.open(url, timeout=5) as answer:

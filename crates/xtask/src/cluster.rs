@@ -14,6 +14,7 @@ use std::{
     io::ErrorKind,
     net::TcpListener,
     path::Path,
+    process::Command,
     thread,
     time::{Duration, Instant},
 };
@@ -26,7 +27,10 @@ pub use self::{
     file::{ClusterFile, NodeEntry},
     spec::{ClusterSpec, NODES, NodeSpec},
 };
-use crate::{http, process};
+use crate::{http, process, shell};
+
+/// The variable that names the parent of a node's state directory. Unlike `node.state_dir`, earlier releases ignore it.
+pub const STATE_HOME: &str = "XDG_STATE_HOME";
 
 /// How long nodes may take until they are ready. Founding takes well below a second; replaying a long log takes longer.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -114,7 +118,7 @@ impl Cluster {
     /// When the node runs already, its address is taken, or it is not ready in time.
     pub fn start(&self, number: usize) -> Result<()> {
         ensure!(self.pid(number)?.is_none(), "node{number} runs already");
-        self.spawn(number)?;
+        self.spawn(number, false)?;
         self.wait_ready(&[number])
     }
 
@@ -123,9 +127,10 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::start`].
     pub fn start_all(&self) -> Result<()> {
+        let is_new = self.spec.nodes().iter().all(|node| !node.data_dir().exists());
         for number in 1..=NODES {
             if self.pid(number)?.is_none() {
-                self.spawn(number)?;
+                self.spawn(number, is_new)?;
             }
         }
         self.wait_ready(&(1..=NODES).collect::<Vec<_>>())
@@ -209,7 +214,8 @@ impl Cluster {
         http::get(&self.spec.node(number).http, "/health/ready").is_ok_and(|(status, _)| status == 200)
     }
 
-    fn spawn(&self, number: usize) -> Result<()> {
+    /// A node of a new cluster first forgets the one that was in this folder before.
+    fn spawn(&self, number: usize, is_new: bool) -> Result<()> {
         let node = self.spec.node(number);
         let is_secure = self.is_secure()?;
         let secure = if is_secure { self.spec.secure_addresses(number).to_vec() } else { Vec::new() };
@@ -220,11 +226,18 @@ impl Cluster {
         fs::create_dir_all(&node.folder).with_context(|| format!("cannot make {}", node.folder.display()))?;
         let text = if is_secure { self.spec.secure_config(number) } else { self.spec.config(number) };
         fs::write(node.config_file(), text)?;
-        let config = node.config_file();
-        let args = ["server", "--config", config.to_str().context("the checkout's path is not UTF-8")?];
         let own = node.own_binary();
         let binary = if own.exists() { own } else { self.spec.binary() };
-        let pid = process::spawn_detached(&binary, &args, &node.log_file())?;
+        let quorate = |subcommand: &str| {
+            let mut command = Command::new(&binary);
+            command.args([subcommand, "--config"]).arg(node.config_file());
+            command.envs(self.spec.has_own_state.then_some((STATE_HOME, &self.spec.folder)));
+            command
+        };
+        if is_new && !self.spec.has_own_state {
+            shell::capture(&mut quorate("reset"))?;
+        }
+        let pid = process::spawn_detached(&mut quorate("server"), &node.log_file())?;
         self.record(number, Some(pid))
     }
 

@@ -33,17 +33,16 @@ impl Drop for KillOnDrop {
 ///
 /// # Errors
 /// When the file cannot be opened or the program cannot be started.
-pub fn spawn_detached(program: &Path, args: &[&str], log: &Path) -> Result<u32> {
+pub fn spawn_detached(command: &mut Command, log: &Path) -> Result<u32> {
     let out = File::options()
         .create(true)
         .append(true)
         .open(log)
         .with_context(|| format!("cannot open {}", log.display()))?;
-    let mut command = Command::new(program);
-    command.args(args).stdin(Stdio::null()).stderr(out.try_clone()?).stdout(out);
+    command.stdin(Stdio::null()).stderr(out.try_clone()?).stdout(out);
     #[cfg(unix)]
     command.process_group(0);
-    let child = command.spawn().with_context(|| format!("cannot start {}", program.display()))?;
+    let child = command.spawn().with_context(|| format!("cannot start {}", command.get_program().display()))?;
     Ok(child.id())
 }
 
@@ -111,7 +110,7 @@ mod tests {
     fn a_detached_process_is_seen_until_it_is_killed() {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("log");
-        let pid = spawn_detached(Path::new("/bin/sleep"), &["612"], &log).unwrap();
+        let pid = spawn_detached(Command::new("/bin/sleep").arg("612"), &log).unwrap();
         assert!(is_alive(pid, "612"));
         // Whatever it is still becoming, it does not become that.
         wait_until_gone(pid, "another program", Duration::from_secs(10)).unwrap();

@@ -78,6 +78,7 @@ class Cluster:
     def start(self):
         """Starts the nodes that do not run."""
         peers = ",".join(f"n{node}=127.0.0.1:{ports['peer']}" for node, ports in enumerate(self.ports))
+        state = os.environ | {"XDG_STATE_HOME": str(self.folder)}
         for node, ports in enumerate(self.ports):
             flags = [f"--name=n{node}", f"--data-dir=n{node}", f"--cluster-nodes={peers}", *self.flags]
             flags += [f"--listen-{kind}=127.0.0.1:{port}" for kind, port in ports.items()]
@@ -86,7 +87,7 @@ class Cluster:
             if node not in self.running:
                 with open(self.folder / f"n{node}.log", "a") as log:
                     command = [BINARY, "server", *flags]
-                    self.running[node] = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
+                    self.running[node] = subprocess.Popen(command, cwd=self.folder, env=state, stdout=log, stderr=log)
         until(lambda: all(self.is_ready(node) for node in self.running))
 
     def is_ready(self, node):

@@ -32,7 +32,8 @@ COUNTED_S = 20
 
 def fetch(t, path="", node=1):
     """A page's samples: a list of name, labels and value. Whatever is no sample and no comment is an error."""
-    with urllib.request.urlopen(f"http://{t.https[(node - 1) % len(t.https)]}/metrics{path}", timeout=DEADLINE_S) as answer:
+    request = urllib.request.Request(f"http://{t.https[(node - 1) % len(t.https)]}/metrics{path}", headers=GUEST)
+    with urllib.request.urlopen(request, timeout=DEADLINE_S) as answer:
         lines = answer.read().decode().splitlines()
     samples = []
     for line in lines:

@@ -14,6 +14,7 @@ from pika.exceptions import AMQPConnectionError, ChannelClosedByBroker, Connecti
 # The nodes are reached as for AMQP, whatever proxy the environment names.
 urllib.request.install_opener(urllib.request.build_opener(urllib.request.ProxyHandler({})))
 
+GUEST = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
 DEADLINE_S = 8
 # How long nothing may come before it counts as not coming.
 QUIET_S = 0.25
@@ -64,8 +65,7 @@ def check(condition, what):
 
 def call(t, method, path, body=None, node=1):
     """Asks the HTTP API of a node: status and body of the answer."""
-    request = urllib.request.Request(f"http://{t.https[(node - 1) % len(t.https)]}/api/{path}", method=method)
-    request.add_header("Authorization", "Basic " + base64.b64encode(b"guest:guest").decode())
+    request = urllib.request.Request(f"http://{t.https[(node - 1) % len(t.https)]}/api/{path}", headers=GUEST, method=method)
     request.add_header("Content-Type", "application/json")
     try:
         with urllib.request.urlopen(request, json.dumps(body).encode() if body is not None else None, timeout=DEADLINE_S) as answer:

@@ -58,6 +58,7 @@ impl Site {
         let listen = [("AMQP", "127.0.0.1:5672"), ("HTTP", "127.0.0.1:15672"), ("PEER", "127.0.0.1:25672")];
         server.envs(listen.map(|(what, address)| (format!("QUORATE_LISTEN_{what}"), address)));
         server.env("QUORATE_NODE_NAME", NODE).env("QUORATE_NODE_DATA_DIR", folder.join("data"));
+        server.env(xtask::cluster::STATE_HOME, folder);
         let node = server.spawn().with_context(|| format!("cannot start {}", broker.display()))?;
         let mut site = Site { keeper, node, folder: folder.to_owned(), broker: broker.to_owned(), enter };
         site.wait()?;

@@ -1,4 +1,4 @@
-//! S29: a running cluster is given TLS between its nodes, and then another authority.
+//! S29: a running cluster is given certificates in place of its secret, and then another authority.
 
 use anyhow::Result;
 
@@ -11,14 +11,16 @@ use crate::{
 
 pub(super) const TLS: Scenario = Scenario::new(
     "S29",
-    "nodes get TLS one after the other, then certificates of another authority",
+    "nodes get certificates one after the other, then those of another authority",
     Need::Processes,
     run,
 );
 
 fn run(stage: &mut Stage) -> Result<()> {
     let authorities = Authorities::make(&stage.world)?;
-    for mode in ["optional", "required"] {
+    // A run with TLS has had certificates from the start.
+    let first = crate::secure::folder().is_none().then_some("secret-optional");
+    for mode in first.into_iter().chain(["optional", "required"]) {
         for node in stage.world.all() {
             stage.fault(format!("TLS of node{node} becomes {mode}"), bounds::HAND_OVER, |stage| {
                 stage.world.stop(node)?;

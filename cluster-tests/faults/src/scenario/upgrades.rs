@@ -69,7 +69,7 @@ const fn restarted(id: &'static str, title: &'static str, release: Release) -> S
 }
 
 /// Upgrades all nodes while the upgrade is held, and downgrades them all. A second round is finished through the API.
-/// After that, the release must refuse a node's data.
+/// After that, the release must refuse a node's data, and the cluster must refuse strangers.
 fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
     // Only the last release is built optimised, so only this scenario has a bound.
     let bound = Some(bounds::HAND_OVER);
@@ -98,6 +98,11 @@ fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
         stage.world.restart(&[2])
     })?;
     upgrade.step(stage)?;
+    if crate::secure::folder().is_none() {
+        stage.world.ensure_stranger_is_refused(Version::Old)?;
+        stage.world.ensure_stranger_is_refused(Version::New)?;
+        println!("   a node without TLS and a node with another secret are refused");
+    }
     upgrade.finish(stage)
 }
 

@@ -99,7 +99,7 @@ impl Disk {
         let path = self.mount_point.to_str().context("the path is not UTF-8")?;
         let seconds = limit.as_secs_f64().to_string();
         let args = ["-c", script, "watchdog", &seconds, path];
-        let watchdog = process::spawn_detached(Path::new("/bin/sh"), &args, Path::new("/dev/null"))?;
+        let watchdog = process::spawn_detached(Command::new("/bin/sh").args(args), Path::new("/dev/null"))?;
         let freeze = Freeze { mount_point: self.mount_point.clone(), watchdog };
         shell::quiet(Command::new("fsfreeze").arg("-f").arg(&self.mount_point))?;
         Ok(freeze)

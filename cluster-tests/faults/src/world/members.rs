@@ -1,10 +1,16 @@
 //! Nodes that join a running cluster or leave it. They join in the order of their numbers, and leave in reverse.
 
-use std::net::SocketAddr;
+use std::{fs, net::SocketAddr, thread, time::Instant};
 
 use anyhow::{Result, ensure};
 
-use super::{Version, World};
+use super::{Node, POLL, READY_TIME_MAX, Version, World, ports};
+use crate::secure;
+
+/// What a member logs about a node without TLS.
+const NO_TLS: &str = "it does not use a cluster secret";
+/// What it logs about a node with another secret.
+const OTHER_SECRET: &str = "it has another cluster secret";
 
 impl World {
     /// Returns the AMQP addresses of all nodes, including those that have not joined.
@@ -17,9 +23,38 @@ impl World {
         ensure!(count <= self.nodes.len(), "the scenario has only {} nodes", self.nodes.len());
         for number in self.shape.members + 1..=count {
             self.set_version(number, Version::New)?;
+            if self.node(number).secret.is_none() && secure::folder().is_none() {
+                self.nodes[number - 1].secret = Some(self.api(1).secret()?);
+            }
             self.start(&[number])?;
             self.shape.members = number;
         }
+        Ok(())
+    }
+
+    /// Starts a node of this version that knows only the name of the cluster and its addresses. It must be refused.
+    pub(crate) fn ensure_stranger_is_refused(&self, version: Version) -> Result<()> {
+        let binary = if version == Version::Old { self.shape.old_binary.as_ref() } else { None };
+        let folder = self.node(1).folder.with_file_name(format!("stranger-{version:?}"));
+        let mut stranger = Node::new(&folder, binary.unwrap_or(&self.binary), self.nodes.len() + 1, &self.shape);
+        fs::create_dir_all(&stranger.folder)?;
+        let members: Vec<_> = self.nodes.iter().map(|node| (node.name(), node.peer.clone())).collect();
+        stranger.write_config(&members, self.shape.settings)?;
+        ports::wait_free(&stranger.peer)?;
+        // A member logs each refusal only now and then, but this one is the first of its kind.
+        let reason = if version == Version::Old { NO_TLS } else { OTHER_SECRET };
+        let refusals = || self.nodes.iter().map(|node| node.log().matches(reason).count()).sum::<usize>();
+        let (before, deadline) = (refusals(), Instant::now() + READY_TIME_MAX);
+        stranger.start()?;
+        while refusals() == before && Instant::now() < deadline {
+            thread::sleep(POLL);
+        }
+        let found = self.api(1).members();
+        super::node::signal_all("KILL", &Vec::from_iter(stranger.pid()))?;
+        while stranger.pid().is_some() {
+            thread::sleep(POLL);
+        }
+        ensure!(refusals() > before && found? == self.all(), "a stranger is not refused{}", stranger.log_tail());
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use xtask::{process, shell};
+use xtask::{cluster::STATE_HOME, process, shell};
 
 use crate::{host::Need, secure};
 
@@ -32,6 +32,8 @@ const MQTT_PORT: u16 = 10_561;
 const STOMP_PORT: u16 = 10_571;
 /// The same for ZeroMQ.
 const ZEROMQ_PORT: u16 = 10_581;
+/// The secret of a cluster that the tested version founds.
+const SECRET: &str = "the secret of the fault tests";
 /// The number of lines that are shown of a log.
 const LOG_TAIL_LINES: usize = 20;
 
@@ -53,6 +55,8 @@ pub(super) struct Node {
     /// Keeps the node's data in the format that earlier versions read.
     pub hold: Option<Hold>,
     pub variables: Variables,
+    /// Nodes of a release have none: they agree on one when they are upgraded.
+    pub secret: Option<String>,
     /// The node's process. It is behind a lock since even asking whether it runs may change it: that reaps a process
     /// that has ended.
     process: Mutex<Option<Child>>,
@@ -83,6 +87,7 @@ impl Node {
             shim: None,
             hold: None,
             variables: shape.variables,
+            secret: shape.old_binary.is_none().then(|| SECRET.to_owned()),
             process: Mutex::new(None),
         }
     }
@@ -154,6 +159,9 @@ impl Node {
             command.env("LD_PRELOAD", &shim.library).env(shim::VARIABLE, &shim.orders);
         }
         command.envs(self.variables.iter().copied());
+        // As on machines of their own, the nodes share no state directory.
+        command.env(STATE_HOME, &self.folder);
+        command.envs(self.secret.iter().map(|secret| ("QUORATE_CLUSTER_SECRET", secret)));
         // Variables, since earlier versions refuse these keys in a file.
         command.envs(self.hold.map(|hold| match hold {
             Hold::Upgrade => ("QUORATE_CLUSTER_HOLD_UPGRADE", "true"),

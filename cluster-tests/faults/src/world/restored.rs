@@ -3,7 +3,7 @@
 use std::{fs, net::SocketAddr, process::Command};
 
 use anyhow::Result;
-use xtask::shell;
+use xtask::{cluster::STATE_HOME, shell};
 
 use super::{Delay, Faults, Node, Shape, World, ports};
 use crate::host::Need;
@@ -22,7 +22,10 @@ impl World {
         node.write_config(&[(node.name(), node.peer.clone())], shape.settings)?;
         let file = folder.join("backup");
         fs::write(&file, archive)?;
-        shell::quiet(Command::new(&self.binary).arg("restore").arg(file).arg("--config").arg(node.config_file()))?;
+        let mut restore = Command::new(&self.binary);
+        shell::quiet(
+            restore.env(STATE_HOME, &node.folder).arg("restore").arg(file).arg("--config").arg(node.config_file()),
+        )?;
         ports::wait_free(&node.peer)?;
         let mut restored = World {
             shape,

@@ -108,14 +108,17 @@ async fn who_guesses_is_stopped_and_others_are_not() {
 
 #[tokio::test]
 async fn the_log_says_why_and_the_client_does_not_hear_it() {
+    const DEFAULT_PASSWORD: &str = "the default password works only via localhost: give the user another one";
     let (log, _guard) = Log::start();
     let (fake, broker) = Fake::start();
     put_user(&fake, "certified", None);
+    put_user(&fake, "first", Some(password("guest")));
     log.lines();
     for (user, password, from, reason) in [
         ("nobody", "guest", LOOPBACK, "user 'nobody' does not exist"),
         ("guest", "wrong", LOOPBACK, "the password of user 'guest' is wrong"),
-        ("guest", "guest", HERE, "user 'guest' can only connect via localhost"),
+        ("guest", "guest", HERE, DEFAULT_PASSWORD),
+        ("first", "guest", HERE, DEFAULT_PASSWORD),
         ("guest", "", LOOPBACK, "the password is empty, which is never accepted"),
         ("certified", "guess", HERE, "user 'certified' has no password and can only log in with a certificate"),
         ("certified", "", HERE, "the password is empty, which is never accepted"),

@@ -112,7 +112,7 @@ async fn a_change_has_an_entry_with_what_was_set_and_no_secrets() {
 async fn who_has_the_nodes_token_is_named_so() {
     let (log, _guard) = Log::start();
     let (_fake, server) = site().await;
-    let head = "DELETE /api/vhosts/other HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\n\r\n";
+    let head = "DELETE /api/vhosts/other HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer secret\r\n\r\n";
     assert_eq!(send(&server, head).await.0, 204);
     let entry = r#"INFO audit: change token=true remote=127.0.0.1 protocol="http" action="DELETE /api/vhosts/other" outcome="ok""#;
     assert_eq!(log.lines(), [entry]);

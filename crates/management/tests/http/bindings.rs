@@ -28,7 +28,7 @@ async fn a_binding_is_found_where_the_answer_says() {
         ] {
             let body = json!({"routing_key": key, "arguments": arguments}).to_string();
             let request = format!(
-                "POST {ends} HTTP/1.1\r\nhost: x\r\nauthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\ncontent-length: {}\r\n\r\n{body}",
+                "POST {ends} HTTP/1.1\r\nhost: localhost\r\nauthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\ncontent-length: {}\r\n\r\n{body}",
                 body.len()
             );
             let (status, _, text) = send(&server, &request).await;
@@ -53,7 +53,7 @@ async fn the_location_leads_to_the_binding() {
     call(&server, "PUT /api/queues/%2F/q", &json!({"durable": true})).await;
     let body = r#"{"routing_key": "a b.#"}"#;
     let request = format!(
-        "POST /api/bindings/%2F/e/amq.topic/q/q HTTP/1.1\r\nhost: x\r\nauthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\ncontent-length: {}\r\n\r\n{body}",
+        "POST /api/bindings/%2F/e/amq.topic/q/q HTTP/1.1\r\nhost: localhost\r\nauthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\ncontent-length: {}\r\n\r\n{body}",
         body.len()
     );
     let (_, head, _) = send(&server, &request).await;

@@ -227,7 +227,8 @@ async fn a_client_is_told_the_reason_why_an_operator_closes_its_connection() {
     let mut one = connect(&broker, "owner", 2).await;
     let mut two = connect(&broker, "owner", 3).await;
     let server = start(&broker, Vec::new()).await;
-    let login = format!("authorization: Basic {}\r\nhost: x\r\nx-reason: time to go", STANDARD.encode("guest:guest"));
+    let login =
+        format!("authorization: Basic {}\r\nhost: localhost\r\nx-reason: time to go", STANDARD.encode("guest:guest"));
     for path in [path(2), "/api/connections/username/owner".to_owned()] {
         let (status, ..) = send(&server, &format!("DELETE {path} HTTP/1.1\r\n{login}\r\n\r\n")).await;
         assert_eq!(status, 204, "{path}");

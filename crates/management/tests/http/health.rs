@@ -30,7 +30,7 @@ impl Asked {
     }
 
     async fn send(&self, method: &str, path: &str) -> (u16, Value) {
-        let head = "HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\ncontent-length: 0\r\n\r\n";
+        let head = "HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer secret\r\ncontent-length: 0\r\n\r\n";
         let (status, _, body) = send(&self.server, &format!("{method} /api/{path} {head}")).await;
         (status, serde_json::from_str(&body).unwrap_or_default())
     }
@@ -208,7 +208,7 @@ async fn the_checks_of_older_tools_and_the_status_of_a_vhost_need_a_majority() {
             let (status, answer) = asked.send("GET", path).await;
             assert_eq!((status, &answer["groups"]), (503, &json!([group])), "{path}");
         }
-        let request = "GET /metrics/detailed?family=vhost_status HTTP/1.1\r\nhost: x\r\n\r\n";
+        let request = "GET /metrics/detailed?family=vhost_status HTTP/1.1\r\nhost: localhost\r\n\r\n";
         let (_, _, page) = send(&asked.server, request).await;
         assert!(page.contains(&format!("rabbitmq_cluster_vhost_status{{vhost=\"/\"}} {metric}")), "{page}");
     }

@@ -296,7 +296,7 @@ async fn upload(server: &Server, headers: &str, field: &str, document: &str) -> 
     );
     let login = STANDARD.encode(format!("{ADMIN}:pw"));
     let head = format!(
-        "POST /api/definitions HTTP/1.1\r\nhost: x\r\nauthorization: Basic {login}\r\n{headers}\
+        "POST /api/definitions HTTP/1.1\r\nhost: localhost\r\nauthorization: Basic {login}\r\n{headers}\
          content-type: multipart/form-data; boundary=XX\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
@@ -326,8 +326,9 @@ async fn definitions_come_as_json_or_as_a_form() {
     )
     .await;
     let login = STANDARD.encode(format!("{ADMIN}:pw"));
-    let head =
-        format!("GET /api/definitions?download=all.json HTTP/1.1\r\nhost: x\r\nauthorization: Basic {login}\r\n");
+    let head = format!(
+        "GET /api/definitions?download=all.json HTTP/1.1\r\nhost: localhost\r\nauthorization: Basic {login}\r\n"
+    );
     let (status, head, body) = send(&server, &(head + "\r\n")).await;
     assert!(status == 200 && head.contains("content-disposition: attachment; filename=\"all.json\""), "{head}");
     let all: Value = serde_json::from_str(&body).unwrap();
@@ -412,7 +413,7 @@ async fn tools_learn_what_they_ask_first() {
 async fn logins_are_checked_and_counted() {
     let (_fake, server) = site().await;
     let login = |form: &str| {
-        let head = "POST /api/login HTTP/1.1\r\nhost: x\r\ncontent-type: application/x-www-form-urlencoded\r\n";
+        let head = "POST /api/login HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/x-www-form-urlencoded\r\n";
         format!("{head}content-length: {}\r\n\r\n{form}", form.len())
     };
     check(&server, &[("DELETE /api/auth/attempts/node1", "", 204)]).await;

@@ -17,12 +17,12 @@ async fn post(server: &crate::Server, user: &str, path: &str, body: &Value) -> (
 async fn the_page_is_served_without_a_login_and_may_ask_nobody_else() {
     let (_fake, server) = site().await;
     for path in ["/", "/index.html", "/api/", "/api/index.html", "/cli/"] {
-        let (status, head, body) = send(&server, &format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n")).await;
+        let (status, head, body) = send(&server, &format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n")).await;
         assert!(status == 200 && body.contains("<!doctype html>"), "{path}: {status} {body}");
         assert!(head.contains("content-security-policy: default-src 'none'; "), "{path}: {head}");
         assert!(head.contains("x-content-type-options: nosniff"), "{path}: {head}");
     }
-    let (status, _, body) = send(&server, "GET /cli/rabbitmqadmin HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let (status, _, body) = send(&server, "GET /cli/rabbitmqadmin HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert!(status == 404 && body.contains("https://"), "{status} {body}");
 }
 

@@ -210,7 +210,7 @@ async fn a_list_that_is_made_while_it_is_sent_is_compressed_to_its_end() {
     }
     let mut stream = TcpStream::connect(server.address).await.unwrap();
     let login = "authorization: Basic Z3Vlc3Q6Z3Vlc3Q=";
-    let request = format!("GET /api/queues HTTP/1.1\r\nhost: x\r\naccept-encoding: gzip\r\n{login}\r\n\r\n");
+    let request = format!("GET /api/queues HTTP/1.1\r\nhost: localhost\r\naccept-encoding: gzip\r\n{login}\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).await.unwrap();

@@ -14,6 +14,7 @@ use management::Access::{
     self, Administrator, Backup, Everybody, Monitoring, Permitted, Policymaker, User, Vhost, VhostOrMonitoring,
 };
 use metadata::{Command, DeclareExchange, Permissions, PutUser, PutVhost, SetPermissions};
+use serde_json::{Value, json};
 use types::ShortStr;
 
 use self::fake::{Fake, password};
@@ -42,11 +43,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "GET /healthz/ready",
             "GET /healthz/live",
             "GET /metrics",
-            "GET /metrics/per-object",
-            "GET /metrics/detailed",
             "GET /metrics/memory-breakdown",
-            "GET /quorate/v1/cluster",
-            "GET /quorate/v1/queues/{vhost}/{name}",
             "GET /api/health/checks/reached-target-cluster-size",
             "GET /api/health/checks/is-in-service",
             "GET /api/health/checks/below-node-connection-limit",
@@ -233,6 +230,10 @@ const TABLE: &[(Access, &[&str])] = &[
     (
         Monitoring,
         &[
+            "GET /metrics/per-object",
+            "GET /metrics/detailed",
+            "GET /quorate/v1/cluster",
+            "GET /quorate/v1/queues/{vhost}/{name}",
             "GET /api/connections/username/{user}",
             "GET /api/nodes",
             "GET /api/nodes/{node}",
@@ -271,6 +272,7 @@ const TABLE: &[(Access, &[&str])] = &[
     (
         Administrator,
         &[
+            "GET /api/cluster/secret",
             "GET /api/quorate/keys",
             "POST /api/quorate/keys",
             "DELETE /api/quorate/keys/{name}",
@@ -398,7 +400,7 @@ pub(crate) async fn ask(server: &Server, user: Option<(&str, &str)>, route: &str
     let login = user.map_or_else(String::new, |(name, password)| {
         format!("authorization: Basic {}\r\n", STANDARD.encode(format!("{name}:{password}")))
     });
-    let head = format!("{route} HTTP/1.1\r\nhost: x\r\n{login}content-type: application/json\r\n");
+    let head = format!("{route} HTTP/1.1\r\nhost: localhost\r\n{login}content-type: application/json\r\n");
     let (status, _, body) = send(server, &format!("{head}content-length: {}\r\n\r\n{body}", body.len())).await;
     (status, body)
 }
@@ -454,14 +456,16 @@ async fn each_route_lets_in_whom_it_should_and_nobody_else() {
             // Other destructive routes refuse a count, before their handlers check anything.
             let document =
                 if route.ends_with("/get") { BODY.replacen('{', r#"{"count": 1, "#, 1) } else { BODY.to_owned() };
-            let expected = if *access == Everybody { "in" } else { "out" };
+            // Metrics without a login are totals. Whoever sends one asks for all of them.
+            let with_login = if route.starts_with("GET /metrics") { Monitoring } else { *access };
             for login in [None, Some(("administrator /", "wrong")), Some(("nobody", "pw"))] {
+                let expected = if login.map_or(*access, |_| with_login) == Everybody { "in" } else { "out" };
                 let (status, body) = ask(&server, login, &path, &document).await;
                 assert_eq!(if status == 401 { "out" } else { "in" }, expected, "{route} as {login:?}: {status} {body}");
             }
             for (tag, _) in USERS {
                 for place in PLACES {
-                    let is_let_in = is_let_in(*access, tag, place);
+                    let is_let_in = is_let_in(with_login, tag, place);
                     // Asked as an administrator, it would be done.
                     if is_let_in && *access == Administrator {
                         continue;
@@ -491,7 +495,7 @@ async fn who_is_not_let_in_is_refused_before_the_query_or_the_body_is_read() {
             for login in ["", &login] {
                 // The query is invalid, and the body never comes.
                 let target = format!("{}?page=x&limit=x&columns={}", example(route), "a.".repeat(100));
-                let request = format!("{target} HTTP/1.1\r\nhost: x\r\n{login}content-length: 10\r\n\r\n");
+                let request = format!("{target} HTTP/1.1\r\nhost: localhost\r\n{login}content-length: 10\r\n\r\n");
                 assert_eq!(send(&server, &request).await.0, 401, "{route} {login}");
             }
         }
@@ -582,7 +586,7 @@ async fn lists_show_nothing_of_other_vhosts() {
         assert!(status == 200 && !seen.contains("hidden"), "{list}: {status} {seen}");
     }
     let (_, vhosts) = ask(&server, Some(("management other", "pw")), "GET /api/vhosts", "").await;
-    let vhosts: Vec<serde_json::Value> = serde_json::from_str(&vhosts).unwrap();
+    let vhosts: Vec<Value> = serde_json::from_str(&vhosts).unwrap();
     assert_eq!(vhosts.iter().map(|vhost| vhost["name"].clone()).collect::<Vec<_>>(), ["other"]);
 }
 
@@ -607,13 +611,15 @@ async fn names_are_answered_as_data_and_never_as_a_page() {
     let admin = STANDARD.encode("administrator /:pw");
     let name = "%3Cscript%3Ealert(1)%3C%2Fscript%3E";
     for method in ["PUT", "GET"] {
-        let head = format!("{method} /api/queues/%2F/{name} HTTP/1.1\r\nhost: x\r\nauthorization: Basic {admin}\r\n");
+        let head =
+            format!("{method} /api/queues/%2F/{name} HTTP/1.1\r\nhost: localhost\r\nauthorization: Basic {admin}\r\n");
         let (status, head, body) = send(&server, &format!("{head}content-length: 0\r\n\r\n")).await;
         assert!(status < 300, "{status} {body}");
         assert!(body.is_empty() || head.contains("content-type: application/json"), "{head}");
     }
     for path in [format!("/{name}"), format!("/api/{name}"), format!("/quorate/v1/queues/x/{name}")] {
-        let (status, head, _) = send(&server, &format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n")).await;
+        let (status, head, _) =
+            send(&server, &format!("GET {path} HTTP/1.0\r\nauthorization: Basic {admin}\r\n\r\n")).await;
         assert!(status == 404 && head.contains("content-type: application/json"), "{path}: {head}");
     }
 }
@@ -621,6 +627,61 @@ async fn names_are_answered_as_data_and_never_as_a_page() {
 #[tokio::test]
 async fn a_request_with_too_many_headers_is_refused() {
     let (_fake, server) = site().await;
-    let head = format!("GET /health/live HTTP/1.1\r\nhost: x\r\n{}\r\n", "a: b\r\n".repeat(200));
+    let head = format!("GET /health/live HTTP/1.1\r\nhost: localhost\r\n{}\r\n", "a: b\r\n".repeat(200));
     assert_eq!(send(&server, &head).await.0, 431);
+}
+
+#[tokio::test]
+async fn the_default_password_is_refused_through_a_proxy_and_for_another_site() {
+    let (fake, server) = site().await;
+    let tags = vec![short("administrator")];
+    fake.change(Command::PutUser(PutUser { user: short("first"), password: Some(password("guest")), tags }));
+    for (login, is_local_only) in [("guest:guest", true), ("first:guest", true), ("administrator /:pw", false)] {
+        for (headers, is_relayed) in [
+            ("host: localhost", false),
+            ("host: localhost\r\nx-forwarded-for: 203.0.113.7", true),
+            ("host: page.example", true),
+        ] {
+            let encoded = STANDARD.encode(login);
+            let request = format!("GET /api/whoami HTTP/1.1\r\n{headers}\r\nauthorization: Basic {encoded}\r\n\r\n");
+            let expected = if is_local_only && is_relayed { 401 } else { 200 };
+            assert_eq!(send(&server, &request).await.0, expected, "{login} with {headers}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_the_nodes_token_changes_a_protected_user() {
+    let (fake, server) = site().await;
+    let admin = Some(("administrator /", "pw"));
+    put_user(&fake, "kept", &["protected"]);
+    assert_eq!(ask(&server, admin, "PUT /api/users/kept", r#"{"password": "new", "tags": ""}"#).await.0, 400);
+    assert_eq!(ask(&server, admin, "DELETE /api/users/kept", "").await.0, 400);
+    assert_eq!(ask(&server, admin, "POST /api/users/bulk-delete", r#"{"users": ["kept"]}"#).await.0, 204);
+    assert_eq!(send(&server, "DELETE /api/users/kept HTTP/1.0\r\nauthorization: Bearer secret\r\n\r\n").await.0, 204);
+}
+
+#[tokio::test]
+async fn a_topic_permission_that_an_import_refuses_opens_no_topic() {
+    let (fake, server) = site().await;
+    let admin = Some(("administrator /", "pw"));
+    let may = async |user: &str| {
+        let asked = json!({"user": user, "vhost": "/", "kind": "topic", "name": "amq.topic", "routing_key": "a"});
+        let (_, answer) = ask(&server, admin, "POST /api/quorate/may", &asked.to_string()).await;
+        serde_json::from_str::<Value>(&answer).unwrap()["read"]["allowed"] == true
+    };
+    for (user, exchange, read, is_allowed) in [
+        ("valid", json!("amq.topic"), json!("^a"), true),
+        ("bad pattern", json!("amq.topic"), json!("("), false),
+        ("no text", json!("amq.topic"), json!([]), false),
+        ("bad exchange", json!([]), json!("^a"), false),
+    ] {
+        put_user(&fake, user, &[]);
+        let definitions = json!({
+            "permissions": [{"user": user, "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}],
+            "topic_permissions": [{"user": user, "vhost": "/", "exchange": exchange, "write": "^a", "read": read}],
+        });
+        ask(&server, admin, "POST /api/definitions", &definitions.to_string()).await;
+        assert_eq!(may(user).await, is_allowed, "{user}");
+    }
 }

@@ -226,7 +226,8 @@ fn a_body_with_too_large_a_tree_is_refused_before_that_is_built() {
 fn a_413_names_the_limit_however_the_body_is_sent() {
     let node = Node::start();
     let check = |route: &str, rest: &str, limit: usize| {
-        let answer = node.send(&format!("{route} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\n{rest}"));
+        let answer =
+            node.send(&format!("{route} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer secret\r\n{rest}"));
         let reason = format!("Exceeded HTTP request body size limit of {limit} bytes");
         assert_eq!((answer.status, answer.json()), (413, json!({"error": "bad_request", "reason": reason})), "{route}");
     };
@@ -267,7 +268,7 @@ fn json_that_is_nested_too_deeply_is_refused_with_the_limit() {
 
 #[test]
 fn a_body_in_tiny_chunks_takes_no_more_memory_than_in_one() {
-    let head = "POST /api/definitions HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\n\
+    let head = "POST /api/definitions HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer secret\r\n\
                 content-type: application/json\r\ntransfer-encoding: chunked\r\n\r\n";
     let answer =
         Node::start().send(&format!("{head}{}c\r\n{{\"users\":[]}}\r\n0\r\n\r\n", "1\r\n \r\n".repeat(60_000)));

@@ -52,6 +52,8 @@ pub struct ClusterSpec {
     pub cores: Option<u8>,
     /// Has the nodes reach each other at [`ClusterSpec::relay_address`], where somebody has to pass their bytes on.
     pub is_relayed: bool,
+    /// Keeps the secret and the records of the nodes in the cluster's folder, instead of the user's state directory.
+    pub has_own_state: bool,
 }
 
 /// One node's folder, name and addresses (`host:port`).
@@ -81,13 +83,14 @@ impl ClusterSpec {
             has_all_protocols: false,
             cores: None,
             is_relayed: false,
+            has_own_state: false,
         }
     }
 
     /// A cluster for the task of that name, which can run beside the standard one.
     pub fn beside(root: &Path, name: &str, port_offset: u16) -> Self {
         let folder = root.join("target").join(name);
-        ClusterSpec { folder, name: name.to_owned(), port_offset, ..Self::standard(root) }
+        ClusterSpec { folder, name: name.to_owned(), port_offset, has_own_state: true, ..Self::standard(root) }
     }
 
     /// The folder, name and addresses of one node, numbered from 1.

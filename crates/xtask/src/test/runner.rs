@@ -19,7 +19,7 @@ use super::{
     plan::{Stage, Step},
     tally::Tally,
 };
-use crate::{cargo, shell};
+use crate::{cargo, cluster, shell};
 
 /// Number of last lines of a failed step that the summary repeats.
 const TAIL_LINES: usize = 40;
@@ -82,7 +82,12 @@ impl Runner {
         command.args(["test", "--measure"]).arg(&self.program).args(["test", "--step", name]).args(&self.arguments);
         // Colours would hide the results from the tally.
         command.env("NO_COLOR", "1");
-        outcome.error = follow(&mut command, &mut outcome, is_shown).err().map(|error| format!("{error:#}"));
+        // The nodes of tests must neither read nor fill the user's state directory.
+        let mut run = || {
+            let state = tempfile::tempdir()?;
+            follow(command.env(cluster::STATE_HOME, state.path()), &mut outcome, is_shown)
+        };
+        outcome.error = run().err().map(|error| format!("{error:#}"));
         outcome.elapsed = begin.elapsed();
         if let Some(passed) = &self.passed
             && let Err(error) = passed.set(step, &outcome)

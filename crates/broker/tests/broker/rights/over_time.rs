@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use amqp_codec::{
-    Method,
-    methods::{basic, queue},
+    Method, ReplyCode,
+    methods::{basic, channel, queue},
 };
 use amqp10_codec::{Durability, ExpiryPolicy, Source};
 use broker::Broker;
-use metadata::{Command, SetTopicPermissions, TopicPermissions};
+use metadata::{Command, PutUser, SetTopicPermissions, TopicPermissions};
 use mqtt_codec::{Connect, Packet, Qos, Version};
 use types::{FieldTable, FieldValue};
 
@@ -16,7 +16,7 @@ use super::{LOOPBACK, permit, site};
 use crate::{
     amqp10,
     client::{Client, consume, short},
-    fake::Fake,
+    fake::{Fake, password},
     mqtt::peer as mqtt,
     stomp, zeromq,
 };
@@ -293,4 +293,27 @@ async fn many_bindings_are_checked_in_slices_and_again_only_after_a_change() {
         client.send(1, get);
         assert!(matches!(client.hear().await.method, Method::ChannelClose(close) if close.reply_code == 403), "{name}");
     }
+}
+
+#[tokio::test]
+async fn events_are_read_only_while_the_user_has_the_tag_monitoring() {
+    let (fake, broker) = start().await;
+    let tag = |tags: &[&str]| {
+        let tags = tags.iter().map(|tag| short(tag)).collect();
+        fake.change(Command::PutUser(PutUser { user: short("app"), password: Some(password("pw")), tags }));
+    };
+    let events = || queue::Bind { exchange: short("amq.rabbitmq.event"), routing_key: short("#"), ..binding("q") };
+    let mut client = app(&broker).await;
+    client.send(1, events());
+    assert_eq!(client.expect::<channel::Close>().await.reply_code, ReplyCode::AccessRefused.code());
+
+    tag(&["monitoring"]);
+    let mut client = app(&broker).await;
+    client.send(1, events());
+    client.expect::<queue::BindOk>().await;
+
+    tag(&["management"]);
+    let mut client = app(&broker).await;
+    client.send(1, consume("q", "tag"));
+    assert_eq!(client.expect::<channel::Close>().await.reply_code, ReplyCode::AccessRefused.code());
 }

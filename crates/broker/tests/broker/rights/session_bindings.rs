@@ -5,18 +5,18 @@ use std::sync::Arc;
 use amqp_codec::{BasicProperties, Method, methods::basic};
 use broker::Broker;
 use metadata::{Bind, Command, ConnectionId, Creator, SetTopicPermissions, Target, TopicPermissions, Unbind};
-use mqtt_codec::{Packet, Qos, Reason, Version};
+use mqtt_codec::{Packet, Qos, Reason};
 use protocol_mqtt::Config;
 use types::{FieldTable, FieldValue, NodeId};
 
 use super::{
     over_time::{app, as_app, permit_topics, publish, publishes, start},
-    sessions::visit,
+    sessions::{as_former, delete_former, visit},
 };
 use crate::{
     client::{Client, short},
     fake::Fake,
-    mqtt::peer::{Peer, persistent, subscribe},
+    mqtt::peer::{Peer, subscribe},
 };
 
 const QUEUE: &str = "mqtt-subscription-cqos1";
@@ -139,12 +139,13 @@ async fn messages_arrive_by_cc_by_name_and_through_other_exchanges() {
 
 #[tokio::test]
 async fn the_subscriptions_of_a_sessions_earlier_user_are_no_grants() {
-    for (creator, count) in [(client_of("guest"), 0), (Creator::TOKEN, 1)] {
+    for (creator, count) in [(client_of("former"), 0), (Creator::TOKEN, 1)] {
         let (fake, broker) = start().await;
-        let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+        let (mut owner, _) = Peer::connect(&broker, Config::default(), as_former(&fake)).await;
         owner.ask(&subscribe("a/c", Qos::AtLeastOnce)).await;
         owner.hang_up().await;
         bind(&fake, Some(creator), "amq.topic", session(), "a.b");
+        delete_former(&fake);
         let (mut peer, _) = Peer::connect(&broker, Config::default(), as_app()).await;
         assert_eq!(received(&broker, &mut peer, "amq.topic", &["a.b"]).await, 1);
         permit_topics(&fake, "app", "^$");

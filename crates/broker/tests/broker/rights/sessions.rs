@@ -1,18 +1,24 @@
-//! MQTT sessions, wills and client ids that pass from one user to another.
+//! MQTT sessions, wills and client ids that belong to a user, and pass to another when that is deleted.
 
 use std::sync::Arc;
 
-use amqp_codec::methods::queue;
+use amqp_codec::{
+    BasicProperties, ReplyCode,
+    methods::{channel, queue},
+};
 use broker::Broker;
+use metadata::{Command, Permissions, PutUser, SetPermissions};
 use mqtt_codec::{Connect, Packet, Property, Publish, Qos, Reason, Version, Will, properties::Value};
 use protocol_mqtt::Config;
+use types::{FieldTable, FieldValue};
 
 use super::{
-    over_time::{as_app, binding, deliveries, permit_topics, publish, publishes, start},
+    over_time::{app, as_app, binding, deliveries, permit_topics, publish, publishes, start},
     permit,
 };
 use crate::{
-    client::Client,
+    client::{Client, short},
+    fake::{Fake, password},
     mqtt::peer::{Peer, message, persistent, subscribe},
 };
 
@@ -22,6 +28,20 @@ pub(super) async fn visit(broker: &Arc<Broker>, config: Config, connect: Connect
     answers.extend(peer.take().await);
     let Packet::ConnAck { reason, session_present, .. } = answers[0] else { panic!("{answers:?}") };
     (reason, session_present, publishes(&answers))
+}
+
+/// Creates a user with all rights, and returns its login to the session.
+pub(super) fn as_former(fake: &Fake) -> Connect {
+    let (user, all) = (short("former"), || ".*".to_owned());
+    fake.change(Command::PutUser(PutUser { user: user.clone(), password: Some(password("pw")), tags: Vec::new() }));
+    let permissions = Permissions { configure: all(), write: all(), read: all() };
+    fake.change(Command::SetPermissions(SetPermissions { user, vhost: short("/"), permissions }));
+    Connect { user_name: Some("former".into()), ..as_app() }
+}
+
+/// Deletes that user, which frees its client id.
+pub(super) fn delete_former(fake: &Fake) {
+    fake.change(Command::DeleteUser { user: short("former") });
 }
 
 async fn watcher(broker: &Arc<Broker>) -> Client {
@@ -39,7 +59,41 @@ fn will(delay_s: u32) -> Option<Will> {
 }
 
 #[tokio::test]
-async fn another_user_resumes_a_session_only_with_the_rights_to_its_topics() {
+async fn a_client_id_belongs_to_its_user() {
+    let (_fake, broker) = start().await;
+    let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+    owner.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
+    owner.hang_up().await;
+    publish(&broker).await;
+    for clean_start in [false, true] {
+        let other = Connect { clean_start, ..as_app() };
+        assert_eq!(visit(&broker, Config::default(), other).await, (Reason::NOT_AUTHORIZED, false, 0));
+    }
+    assert_eq!(visit(&broker, Config::default(), persistent(Version::V5)).await, (Reason::SUCCESS, true, 1));
+}
+
+#[tokio::test]
+async fn the_default_exchange_takes_no_message_into_a_session() {
+    const QUEUE: &str = "mqtt-subscription-cqos1";
+    let (_fake, broker) = start().await;
+    let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+    owner.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
+    let mut forger = app(&broker).await;
+    for header in ["CC", "BCC"] {
+        let keys = FieldValue::Array(vec![FieldValue::LongStr(QUEUE.into())]);
+        let properties =
+            BasicProperties { headers: Some(FieldTable(vec![(short(header), keys)])), ..Default::default() };
+        forger.publish_with("", "a.b", false, &properties, "m");
+        forger.work();
+        forger.heard_so_far().await;
+    }
+    forger.publish("", QUEUE, "m");
+    assert_eq!(forger.expect::<channel::Close>().await.reply_code, ReplyCode::AccessRefused.code());
+    assert_eq!(publishes(&owner.take().await), 0);
+}
+
+#[tokio::test]
+async fn another_user_resumes_a_deleted_users_session_only_with_the_rights_to_its_topics() {
     for (topics, configure, outcome) in [
         (r"^a\.", "", (Reason::SUCCESS, true, 1)),
         (r"^b\.", ".*", (Reason::SUCCESS, false, 0)),
@@ -48,13 +102,14 @@ async fn another_user_resumes_a_session_only_with_the_rights_to_its_topics() {
         let (fake, broker) = start().await;
         permit(&fake, "/", [configure, ".*", ".*"].map(str::to_owned));
         permit_topics(&fake, "app", topics);
-        let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+        let (mut owner, _) = Peer::connect(&broker, Config::default(), as_former(&fake)).await;
         owner.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
         owner.hang_up().await;
         publish(&broker).await;
+        delete_former(&fake);
         assert_eq!(visit(&broker, Config::default(), as_app()).await, outcome);
         if outcome.0.is_failure() {
-            assert_eq!(visit(&broker, Config::default(), persistent(Version::V5)).await, (Reason::SUCCESS, true, 1));
+            assert_eq!(visit(&broker, Config::default(), as_former(&fake)).await, (Reason::SUCCESS, true, 1));
         }
     }
 }
@@ -83,12 +138,13 @@ async fn a_will_is_dropped_with_the_right_to_publish_it() {
 }
 
 #[tokio::test]
-async fn another_user_cancels_a_delayed_will_only_with_one_for_the_same_topic() {
-    for (next, count) in [(persistent(Version::V5), 0), (Connect { will: will(60), ..as_app() }, 0), (as_app(), 1)] {
-        let (_fake, broker) = start().await;
+async fn only_its_own_user_cancels_a_delayed_will() {
+    for (next, count) in [(persistent(Version::V5), 0), (Connect { will: will(60), ..as_app() }, 1), (as_app(), 1)] {
+        let (fake, broker) = start().await;
         let mut watcher = watcher(&broker).await;
         visit(&broker, Config::default(), Connect { will: will(60), ..persistent(Version::V5) }).await;
         visit(&broker, Config::default(), next).await;
+        fake.pass_ms(61_000);
         assert_eq!(deliveries(&mut watcher).await, count);
     }
 }
@@ -125,11 +181,12 @@ async fn a_client_may_publish_only_its_own_bridge_state_below_sys() {
 async fn the_messages_of_an_ended_subscription_do_not_go_to_another_user() {
     let (fake, broker) = start().await;
     permit_topics(&fake, "app", r"^b\.");
-    let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+    let (mut owner, _) = Peer::connect(&broker, Config::default(), as_former(&fake)).await;
     owner.ask(&subscribe("a/b", Qos::AtLeastOnce)).await;
     assert_eq!(publishes(&owner.ask(&Packet::Publish(message(Qos::AtLeastOnce, "m"))).await), 1);
     owner.ask(&Packet::Unsubscribe { id: 3, properties: Default::default(), filters: vec!["a/b".into()] }).await;
     owner.hang_up().await;
+    delete_former(&fake);
     assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 0));
 }
 
@@ -157,9 +214,10 @@ async fn a_session_stays_discarded_if_the_connection_ends_before_its_queues() {
     for connect in [as_app(), Connect { properties: Default::default(), ..as_app() }] {
         let (fake, broker) = start().await;
         permit_topics(&fake, "app", r"^b\.");
-        let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+        let (mut owner, _) = Peer::connect(&broker, Config::default(), as_former(&fake)).await;
         owner.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
         owner.hang_up().await;
+        delete_former(&fake);
         publish(&broker).await;
         for attempt in 0..2 {
             // The claim is committed, and the look for its queues waits for the metadata.

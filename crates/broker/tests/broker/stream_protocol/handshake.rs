@@ -156,6 +156,13 @@ async fn a_new_secret_keeps_the_user_and_the_mechanism_and_rechecks_the_vhost() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_wrong_new_secret_ends_the_connection() {
+    let (fake, broker) = Fake::start();
+    let client = connect_app(&fake, &broker, [".*"; 3]).await;
+    expect_rejected(client, plain("\0app\0wrong"), Code::AuthenticationFailure).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_that_does_not_finish_its_handshake_is_disconnected() {
     let (_fake, broker) = Fake::start();
     for mut client in [Client::new(Link::open(&broker)), logged_in(&broker).await] {
