@@ -524,6 +524,7 @@ test("Nodes shows our version, and a join command with the configured cluster na
   await visit(page, ["cluster"]);
   await page.getByText("Add a node").click();
   expect(await page.getByLabel("Command").textContent()).toContain("--cluster-name quorate ");
+  await page.getByText("quorate ctl cluster secret", { exact: true }).waitFor();
   await page.locator(".card.node").first().getByText(product_version, { exact: true }).waitFor();
   await cluster.api("PUT", "cluster-name", { name: "quorate" });
 });

@@ -21,7 +21,14 @@ test("a new node gets the cluster's name and the addresses of the live members",
     "--peer ADDRESS:25672",
     "--listen-amqp ADDRESS:5672",
     "--listen-http localhost:15672",
+    "--peer-tls-mode off",
   ]);
+});
+
+test("a new node reads the cluster secret from a file", () => {
+  const file = "--cluster-secret-file /etc/quorate/cluster-secret";
+  expect(flags({ peer_tls: { mode: "secret" } }).slice(5)).toEqual([file]);
+  expect(flags({ peer_tls: { mode: "secret-optional" } }).slice(5)).toEqual([file, "--peer-tls-mode secret-optional"]);
 });
 
 test("a new node of a TLS-only cluster uses TLS only, with its own certificate", () => {

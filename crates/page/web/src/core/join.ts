@@ -11,7 +11,7 @@ const COPIED = [
   ["tls", "ca", ""],
   ["tls", "client_certificates", "off"],
   ["tls", "revoked", ""],
-  ["peer_tls", "mode", "off"],
+  ["peer_tls", "mode", "secret"],
   ["peer_tls", "ca", ""],
   ["peer_tls", "revoked", ""],
   ["defaults", "queue_type", ""],
@@ -19,6 +19,12 @@ const COPIED = [
   ["auth", "mechanisms", "PLAIN,AMQPLAIN"],
   ["auth", "certificate_login_from", "distinguished_name"],
 ] as const;
+
+/** Whether the nodes authenticate each other with the cluster secret. */
+export function usesSecret(settings: Settings): boolean {
+  const mode = settings.peer_tls?.mode;
+  return mode === "secret" || mode === "secret-optional";
+}
 
 /** Builds the command from the settings of a member. Words in capitals are for the operator to replace. */
 export function joinCommand(cluster: Cluster, settings: Settings): string {
@@ -39,6 +45,7 @@ export function joinCommand(cluster: Cluster, settings: Settings): string {
     ],
     ["peer", "ADDRESS:25672"],
   ];
+  if (usesSecret(settings)) flags.push(["cluster-secret-file", "/etc/quorate/cluster-secret"]);
   if (cluster.nodes.some(({ zone }) => zone !== undefined)) flags.push(["node-zone", "ZONE"]);
 
   for (const [key, port] of [

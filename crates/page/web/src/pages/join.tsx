@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { parse } from "smol-toml";
 import { type RequestError, send } from "../core/client";
 import type { Cluster } from "../core/documents";
-import { joinCommand, type Settings } from "../core/join";
+import { joinCommand, type Settings, usesSecret } from "../core/join";
 import { poll } from "../core/live";
 import { Name } from "../ui/name";
 import { Loaded } from "../ui/notice";
@@ -40,6 +40,12 @@ function Steps({ cluster }: { cluster: Cluster }) {
               Run this on the new machine, with an empty data directory. Replace the words in capitals, and copy the
               files that it names. The node joins and receives replicas automatically.
             </p>
+            {usesSecret(settings) && (
+              <p>
+                The node needs the cluster secret. Run <code>quorate ctl cluster secret</code> on a member, and save its
+                output on the new machine as <code>/etc/quorate/cluster-secret</code>, readable only by the node’s user.
+              </p>
+            )}
             {Boolean(settings.tls?.certificate) || Boolean(settings.peer_tls?.certificate) ? (
               <p>
                 The node needs its own certificate from the cluster’s CA, for example from{" "}
