@@ -128,6 +128,7 @@ class Tests:
 
     def test_the_three_nodes_of_the_guide_log_their_start_and_survive_a_kill(self) -> None:
         (text,) = re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+        (engine.FOLDER / ".env").write_text("CLUSTER_SECRET=the-secret-of-this-cluster\n")
         with self.project("guide", text) as nodes:
             assert len(nodes) == 3, nodes
             wait_until("all nodes log their start", lambda: all(STARTED in run("podman", "logs", n) for n in nodes))

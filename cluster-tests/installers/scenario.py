@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 
 import openstack
-from hosts import Host, attempt, boot, run
+from hosts import Host, attempt, boot, run, until
 from load import USER, Load
 
 PLAYBOOKS = Path(__file__).parents[2] / "crates/packaging/ansible"
@@ -77,8 +77,8 @@ def install(cluster: Cluster) -> None:
         for port in 5552, 5672, 15672:
             with socket.socket() as probe:
                 assert probe.connect_ex((host.address, port)), f"{host.name} serves port {port} without TLS"
-        statuses = [status_at_metrics_port(host, path) for path in ("/metrics", "/api/overview", "/")]
-        assert statuses == [200, 404, 404], f"port 15692 of {host.name} must serve only metrics: {statuses}"
+        statuses = [status_at_metrics_port(host, path) for path in ("/metrics", "/metrics/per-object", "/api/overview")]
+        assert statuses == [200, 401, 404], f"port 15692 of {host.name} must serve only totals: {statuses}"
     ok(f"the first run founds a cluster of three nodes with TLS and without guest ({changes} changes)")
     before = cluster.restarts()
     assert cluster.play() == 0 and cluster.restarts() == before
@@ -151,6 +151,37 @@ def openstack_helm(cluster: Cluster) -> None:
     ok(f"openstack-helm's URLs carry a call and a fanout cast: {', '.join(values['conf'])}")
 
 
+def without_certificates(cluster: Cluster) -> None:
+    def secrets() -> set[str]:
+        assert [node["running"] for node in cluster.ctl("nodes")] == [True] * 3
+        return {host.run("quorate ctl cluster secret") for host in cluster.hosts}
+
+    for host in cluster.hosts:
+        host.run("apt-get purge --yes quorate && rm -rf /etc/quorate")
+    del cluster.variables["quorate_certificates"], cluster.variables["quorate_settings"]
+    cluster.play("--limit=node1", fails_at="Check that no skipped host may have the secret")
+    cluster.play()
+    (generated,) = secrets()
+    assert cluster.play() == 0
+    for host in cluster.hosts:
+        assert host.run("find /etc/quorate /var/lib/quorate-state -type f -perm /o=r") == ""
+        socket.create_connection((host.address, 5672)).close()
+    ok("without certificates, the nodes share a generated secret")
+
+    cluster.hosts[0].run("systemctl stop quorate && rm -r /etc/quorate/cluster-secret /var/lib/quorate/*")
+    cluster.play()
+    assert secrets() == {generated}
+    ok("the first host loses its data and its secret, and joins again")
+
+    before, new = cluster.restarts(), "the next secret of this cluster"
+    for lines in f"{new}\n{generated}", new:
+        cluster.variables["quorate_cluster_secret"] = lines
+        cluster.play()
+        until("the new secret", lambda: secrets() == {new})
+    assert cluster.restarts() == before
+    ok("quorate_cluster_secret rotates the secret without a restart")
+
+
 def main() -> None:
     debian, cgroup, old, new = map(Path, sys.argv[1:])
     cluster = Cluster(boot(debian, cgroup), old)
@@ -160,6 +191,7 @@ def main() -> None:
         reconfigure(cluster)
         kolla_ansible(cluster)
         openstack_helm(cluster)
+        without_certificates(cluster)
     except Exception:
         for host in cluster.hosts:
             print(f"the end of {host.name}'s log:\n{host.run('journalctl --unit quorate --lines 20')}")

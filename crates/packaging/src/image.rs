@@ -64,7 +64,7 @@ impl Flavor {
         Flavor {
             suffix: "",
             files: Vec::new(),
-            environment: environment(DATA),
+            environment: environment(DATA, &format!("{DATA}/state")),
             entrypoint: &["/usr/bin/quorate"],
             command: "server",
             volume: DATA,
@@ -74,8 +74,12 @@ impl Flavor {
 }
 
 /// Returns the variables that a container has unless it overrides them.
-fn environment(data: &str) -> Vec<String> {
-    let own = ["PATH=/usr/bin".to_owned(), format!("QUORATE_NODE_DATA_DIR={data}")];
+fn environment(data: &str, state: &str) -> Vec<String> {
+    let own = [
+        "PATH=/usr/bin".to_owned(),
+        format!("QUORATE_NODE_DATA_DIR={data}"),
+        format!("QUORATE_NODE_STATE_DIR={state}"),
+    ];
     own.into_iter().chain(LISTENERS.map(str::to_owned)).collect()
 }
 

@@ -61,8 +61,9 @@ pub(crate) fn write(origin: &Origin) -> Result<PathBuf> {
         FileOptions::new("/usr/share/licenses/quorate/LICENSE").license(),
     )?;
     package.with_dir_entry(FileOptions::dir("/etc/quorate"))?;
-    let data = FileOptions::dir("/var/lib/quorate").permissions(0o750).user("quorate").group("quorate");
-    package.with_dir_entry(data)?;
+    for path in ["/var/lib/quorate", "/var/lib/quorate-state"] {
+        package.with_dir_entry(FileOptions::dir(path).permissions(0o750).user("quorate").group("quorate"))?;
+    }
     let file = origin.to.join(format!("quorate-{}-1.{}.rpm", origin.version, origin.arch));
     let built = package.build().context("cannot make the package")?;
     built.write_file(&file).with_context(|| format!("cannot write {}", file.display()))?;

@@ -67,8 +67,9 @@ fn try_out(machine: &mut Machine, client: Client<'_>, (old, new): (&PathBuf, &Pa
     client(machine.start()?, "consume", MESSAGES / 2)?;
     machine.stop()?;
     println!("removed and installed again, the data was still there");
+    ensure!(machine.has("var/lib/quorate-state/cluster-secret"), "the state directory has no cluster secret");
     machine.apt(&["purge", "quorate"])?;
-    for path in ["var/lib/quorate", "etc/quorate"] {
+    for path in ["var/lib/quorate", "var/lib/quorate-state", "etc/quorate"] {
         ensure!(!machine.has(path), "purging the package has left /{path}");
     }
     println!("purged, nothing is left");

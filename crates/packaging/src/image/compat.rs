@@ -35,7 +35,7 @@ pub(super) fn flavor(package: &Path) -> Result<Flavor> {
     let applets = applets.lines().filter(|name| *name != "busybox");
     files.extend(applets.map(|name| Entry::link(&format!("usr/bin/{name}"), "busybox")));
     // A folder of its own keeps our data apart from what RabbitMQ has left in the volume.
-    let mut environment = environment(&format!("{VOLUME}/quorate"));
+    let mut environment = environment(&format!("{VOLUME}/quorate"), &format!("{VOLUME}/quorate-state"));
     environment.push("QUORATE_DEFAULTS_LOOPBACK_USERS=".to_owned());
     Ok(Flavor {
         suffix: "-compat",

@@ -1,7 +1,11 @@
 # These have no default:
 #   quorate_package         the .deb file, on the control machine
-#   quorate_certificates    a directory there with ca.pem, and with HOST.pem and HOST.key for each host
 #   quorate_admin_password
+#
+# These are optional:
+#   quorate_certificates    a directory on the control machine with ca.pem, and with HOST.pem and HOST.key for each host.
+#                           Clients must then use TLS. The nodes use them too, unless quorate_cluster_secret is set.
+#   quorate_cluster_secret  the secret for TLS between the nodes, or several, one per line. By default it is generated.
 #
 # A node has its host's name in the inventory. The other nodes reach it at its variable quorate_address, or else at
 # ansible_host, or else by that name.

@@ -8,9 +8,12 @@
           - groups[quorate_group] | length >= 3
           - inventory_hostname in groups[quorate_group]
           - quorate_package is defined
-          - quorate_certificates is defined
           - quorate_admin_password is defined
         quiet: true
+
+    - name: Find or generate the cluster secret
+      ansible.builtin.import_tasks: secret.yml
+      when: quorate_uses_secret and quorate_cluster_secret is undefined
 
     - name: Find the running nodes
       ansible.builtin.command: systemctl is-active quorate

@@ -25,6 +25,7 @@
   become: false
   changed_when: false
   check_mode: false
+  when: quorate_certificates is defined
 
 # A running node reloads these without a restart.
 - name: Install the certificates and the key
@@ -38,6 +39,19 @@
     - "{{ inventory_hostname }}.pem"
     - "{{ inventory_hostname }}.key"
   diff: false
+  when: quorate_certificates is defined
+
+# A running node reloads this too. Only the variable quorate_cluster_secret replaces a secret that a host has.
+- name: Install the cluster secret
+  ansible.builtin.copy:
+    content: "{{ quorate_cluster_secret | default(quorate_chosen_secret) | string | trim }}\n"
+    dest: "{{ quorate_secret_file }}"
+    force: "{{ quorate_cluster_secret is defined }}"
+    group: quorate
+    mode: "0640"
+  no_log: true
+  diff: false
+  when: quorate_uses_secret
 
 - name: Write the configuration
   ansible.builtin.template:
