@@ -5,6 +5,8 @@ global:
 rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: quorate
+    # Without a login, nodes serve only totals. For the metrics with names, set management.metrics_token, and send it:
+    # authorization: { credentials_file: /etc/prometheus/quorate-token }
     static_configs:
       - targets: ["10.0.0.1:15692", "10.0.0.2:15692", "10.0.0.3:15692"]
     # Only RabbitMQ's Grafana dashboards need these rules.

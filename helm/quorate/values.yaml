@@ -62,12 +62,14 @@ storeKey:
   # Name of a Secret whose entry "key" is the file for storage.key_file. Restart the nodes after you change it. Empty: no encryption.
   existingSecret: ""
 
-# Mutual TLS between the nodes. New certificates are loaded within two minutes, without a restart.
+# Mutual TLS between the nodes. New certificates and cluster secrets are loaded within two minutes, without a restart.
 peerTls:
   # If disabled, anyone who can reach port 25672 controls the cluster.
   enabled: true
   # Also accepts peers without TLS, or with certificates from another CA. Enable this before changing TLS in a running cluster, and disable it afterwards.
   optional: false
+  # Name of a Secret whose entry "secret" is the cluster secret, or several, one per line. The nodes then need no certificates.
+  clusterSecret: ""
   # Name of a Secret with tls.crt, tls.key and ca.crt, valid for *.RELEASE-quorate-nodes.NAMESPACE.svc, for server and client authentication. Empty: the chart generates
   # certificates that are valid for ten years, and keeps them across upgrades.
   existingSecret: ""
@@ -179,7 +181,7 @@ service:
 
 # Exposes the management UI and the HTTP API outside Kubernetes.
 ingress:
-  # Whether to create an Ingress. Metrics on the management ports then need a login, unless config.management.public_metrics is true. Port 15692 needs none.
+  # Whether to create an Ingress.
   enabled: false
   # Empty: the default class.
   className: ""
@@ -205,6 +207,7 @@ networkPolicy:
   management: []
 
 # Objects for the Prometheus Operator and Grafana. Set the labels that their selectors match.
+# The monitors log in with a generated token, in the Secret RELEASE-quorate-metrics. Enabling one causes a rolling restart.
 metrics:
   # Scrapes all nodes through their Service.
   serviceMonitor: { enabled: false, interval: 30s, labels: {} }
@@ -277,7 +280,7 @@ rbac:
 
 # For Argo CD and `helm template`, which render the chart without access to the cluster. `helm install` and `helm upgrade` do not use these Jobs.
 syncJobs:
-  # Jobs generate the password and certificates in the cluster, once, and decommission nodes before a scale-down. If disabled, each rendering has new secrets.
+  # Jobs generate the password, metrics token and certificates in the cluster, once, and decommission nodes before a scale-down. If disabled, each rendering has new secrets.
   enabled: true
 
 # The pods of backups, scale-downs, syncJobs and helm test. They do not get the nodes' podLabels and podAnnotations, because an injected sidecar would keep

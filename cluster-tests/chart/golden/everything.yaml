@@ -196,7 +196,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 83ec0403e327cce67488b0769f49ca6faf57486484543b3ab2ed1dfa47024280
+    checksum/secrets: 9fe6948512179314f2b15d2c112f9faa46efedbe2bae9676c921ad2a74b43450
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -379,6 +379,7 @@ rules:
 - apiGroups:
   - ""
   resourceNames:
+  - mq-quorate-metrics
   - mq-quorate-peer-tls
   - mq-quorate-tls
   resources:
@@ -643,6 +644,11 @@ spec:
           value: guest
         - name: QUORATE_DEFINITIONS_FILE
           value: /etc/quorate-definitions/definitions.json
+        - name: QUORATE_MANAGEMENT_METRICS_TOKEN
+          valueFrom:
+            secretKeyRef:
+              key: token
+              name: mq-quorate-metrics
         - name: QUORATE_PEER_TLS_MODE
           value: optional
         - name: QUORATE_PEER_TLS_CERTIFICATE
@@ -675,8 +681,6 @@ spec:
           value: "*:5555"
         - name: RUST_BACKTRACE
           value: "1"
-        - name: QUORATE_MANAGEMENT_PUBLIC_METRICS
-          value: "false"
         - name: TMPDIR
           value: /var/lib/quorate
         image: quorate:0.6.0
@@ -934,7 +938,7 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-secrets-50a68efc
+  name: mq-quorate-secrets-db2868d0
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800
@@ -954,6 +958,8 @@ spec:
         - create-secrets
         - --common-name
         - mq-quorate
+        - --token
+        - "{\"apiVersion\":\"v1\",\"data\":{\"token\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-metrics\",\"namespace\":\"messaging\"}}"
         - --certificate
         - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.6.0\",\"helm.sh/chart\":\"quorate-0.6.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
         - --certificate
@@ -1115,7 +1121,11 @@ metadata:
 spec:
   jobLabel: app.kubernetes.io/name
   podMetricsEndpoints:
-  - interval: 30s
+  - authorization:
+      credentials:
+        key: token
+        name: mq-quorate-metrics
+    interval: 30s
     path: /metrics
     port: prometheus
   selector:
@@ -1414,7 +1424,11 @@ metadata:
   namespace: messaging
 spec:
   endpoints:
-  - interval: 30s
+  - authorization:
+      credentials:
+        key: token
+        name: mq-quorate-metrics
+    interval: 30s
     path: /metrics
     port: prometheus
   jobLabel: app.kubernetes.io/name

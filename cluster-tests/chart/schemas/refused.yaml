@@ -57,6 +57,7 @@
 - { says: overrides.service.patch, values: { overrides: { service: { patch: [{ op: replace, path: /spec/ports/9/port, value: 1 }] } } } }
 - { says: resources.requests.memory, values: { resources: { requests: { memory: 4Gi } } } }
 - { says: runAsNonRoot, values: { securityContext: { runAsUser: 0 } } }
+- { says: clusterSecret, values: { peerTls: { clusterSecret: a, existingSecret: b } } }
 - { says: renewBefore, values: { peerTls: { certManager: { issuerRef: { name: a }, duration: 24h, renewBefore: 48h } } } }
 - { says: "auth: set existingSecret", values: { rbac: { create: false } }, arguments: [--api-versions, apps/v1/StatefulSet] }
 

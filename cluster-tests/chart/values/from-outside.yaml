@@ -2,7 +2,6 @@
 # renders: path_prefix = "/broker"
 # lacks: mq-quorate-management
 # renders: public_metrics = "on"
-# lacks: PUBLIC_METRICS
 config: { management: { public_metrics: true } }
 service:
   type: LoadBalancer

@@ -1,4 +1,7 @@
 # Prometheus, its alerts, and a dashboard.
+# renders: --token
+# renders: QUORATE_MANAGEMENT_METRICS_TOKEN
+# renders: credentials:
 # lacks: QuorateBackupMissing
 metrics:
   serviceMonitor: { enabled: true, interval: 15s, labels: { release: prometheus } }

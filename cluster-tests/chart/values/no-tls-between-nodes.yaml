@@ -1,2 +1,3 @@
 # A network that a service mesh encrypts.
+# renders: value: "off"
 peerTls: { enabled: false }

@@ -1,7 +1,7 @@
-//! `quorate create-secrets`: generates a release's password and certificates inside the cluster.
+//! `quorate create-secrets`: generates a release's password, metrics token and certificates inside the cluster.
 //!
 //! A chart that is rendered without access to the cluster cannot see the Secrets of an earlier sync, so it passes their
-//! manifests to this command with the generated entries left empty. An existing password or CA is never replaced.
+//! manifests to this command with the generated entries left empty. An existing password, token or CA is never replaced.
 
 use std::process::ExitCode;
 
@@ -30,6 +30,9 @@ pub struct CreateSecrets {
     /// Manifest of a Secret that gets the first user's password; if repeated, all get the password of the first
     #[arg(long, value_name = "JSON", value_parser = parse_manifest)]
     login: Vec<Value>,
+    /// Manifest of a Secret that gets the metrics token
+    #[arg(long, value_name = "JSON", value_parser = parse_manifest)]
+    token: Option<Value>,
     /// Manifest of a Secret that gets a CA, and a certificate for the names in its annotation quorate/names; may be repeated
     #[arg(long, value_name = "JSON", value_parser = parse_manifest)]
     certificate: Vec<Value>,
@@ -49,8 +52,13 @@ impl CreateSecrets {
         let mut shared: Option<Vec<u8>> = None;
         for manifest in &self.login {
             let existing = read(&api, manifest)?;
-            let password = shared.get_or_insert_with(|| choose_password(manifest, existing.as_ref()));
+            let password = shared.get_or_insert_with(|| choose("password", manifest, existing.as_ref()));
             write(&api, with_password(manifest, password), existing.as_ref())?;
+        }
+        if let Some(manifest) = &self.token {
+            let (mut secret, existing) = (manifest.clone(), read(&api, manifest)?);
+            set_entry(&mut secret, "token", &choose("token", manifest, existing.as_ref()));
+            write(&api, secret, existing.as_ref())?;
         }
         for manifest in &self.certificate {
             let existing = read(&api, manifest)?;
@@ -117,9 +125,9 @@ fn set_entry(secret: &mut Value, key: &str, bytes: &[u8]) {
     secret["data"][key] = json!(BASE64_STANDARD.encode(bytes));
 }
 
-/// Returns the manifest's password, or else the existing one, or else 128 random bits.
-fn choose_password(manifest: &Value, existing: Option<&Value>) -> Vec<u8> {
-    let known = entry(manifest, "password").or_else(|| entry(existing?, "password"));
+/// Returns the manifest's entry, or else the existing one, or else 128 random bits.
+fn choose(key: &str, manifest: &Value, existing: Option<&Value>) -> Vec<u8> {
+    let known = entry(manifest, key).or_else(|| entry(existing?, key));
     known.unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()).into_bytes())
 }
 
@@ -197,12 +205,12 @@ mod tests {
     #[test]
     fn a_password_is_generated_only_if_there_is_none() {
         let empty = manifest("");
-        let first = choose_password(&empty, None);
+        let first = choose("password", &empty, None);
         assert_eq!(first.len(), 32);
-        assert_ne!(choose_password(&empty, None), first);
+        assert_ne!(choose("password", &empty, None), first);
         let existing = with_password(&empty, &first);
-        assert_eq!(choose_password(&empty, Some(&existing)), first);
-        assert_eq!(choose_password(&with_password(&empty, b"given"), Some(&existing)), b"given");
+        assert_eq!(choose("password", &empty, Some(&existing)), first);
+        assert_eq!(choose("password", &with_password(&empty, b"given"), Some(&existing)), b"given");
     }
 
     #[test]

@@ -29,6 +29,12 @@ it. It is made once for each rendering and remembered among the values, since se
 {{ (include "quorate.credentials" . | fromJson).username | default .Values.auth.username }}
 {{- end }}
 
+{{/* "true" if a monitor needs a token, and the token stays the same in the next rendering. Nodes read it only at startup, and refuse a wrong one. */}}
+{{- define "quorate.hasMetricsToken" -}}
+{{- $isKept := or ((.Values.config).management).metrics_token (include "quorate.canLookUp" .) (include "quorate.hasSyncJobs" .) -}}
+{{- if and $isKept (or .Values.metrics.serviceMonitor.enabled .Values.metrics.podMonitor.enabled) }}true{{ end -}}
+{{- end }}
+
 {{- define "quorate.inUri" -}}
 {{ urlquery . | replace "+" "%20" }}
 {{- end }}

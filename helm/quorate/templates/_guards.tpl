@@ -8,6 +8,8 @@
   {{- with get $.Values $section -}}
     {{- if and .existingSecret .certManager.issuerRef.name -}}
       {{- $wrong = append $wrong (printf "%s: set existingSecret or certManager.issuerRef.name, not both" $section) -}}
+    {{- else if and .clusterSecret (or .existingSecret .certManager.issuerRef.name) -}}
+      {{- $wrong = append $wrong "peerTls: clusterSecret replaces the certificates; remove existingSecret and certManager.issuerRef.name" -}}
     {{- end -}}
     {{- if and .enabled .certManager.issuerRef.name -}}
       {{- if and (not (include "quorate.renewsInTime" .certManager)) (ne (.certManager.renewBefore | default "720h") "720h") -}}

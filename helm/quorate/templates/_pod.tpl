@@ -205,7 +205,16 @@ imagePullSecrets:
 {{- if include "quorate.hasDefinitions" . }}
 - { name: QUORATE_DEFINITIONS_FILE, value: /etc/quorate-definitions/{{ .Values.definitions.key }} }
 {{- end }}
-{{- if .Values.peerTls.enabled }}
+{{- if include "quorate.hasMetricsToken" . }}
+- name: QUORATE_MANAGEMENT_METRICS_TOKEN
+  valueFrom: { secretKeyRef: { name: {{ include "quorate.fullname" . }}-metrics, key: token } }
+{{- end }}
+{{- if not .Values.peerTls.enabled }}
+- { name: QUORATE_PEER_TLS_MODE, value: "off" }
+{{- else if .Values.peerTls.clusterSecret }}
+- { name: QUORATE_PEER_TLS_MODE, value: {{ ternary "secret-optional" "secret" .Values.peerTls.optional }} }
+- { name: QUORATE_CLUSTER_SECRET_FILE, value: /etc/quorate-peer-tls/secret }
+{{- else }}
 - { name: QUORATE_PEER_TLS_MODE, value: {{ ternary "optional" "required" .Values.peerTls.optional }} }
 - { name: QUORATE_PEER_TLS_CERTIFICATE, value: /etc/quorate-peer-tls/tls.crt }
 - { name: QUORATE_PEER_TLS_KEY, value: /etc/quorate-peer-tls/tls.key }
@@ -229,11 +238,6 @@ imagePullSecrets:
 {{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}
-{{- end }}
-{{- /* A variable, because earlier images ignore it, while they refuse an unknown key in the file. */}}
-{{- $isChosen := or (not (kindIs "invalid" ((.Values.config).management).public_metrics)) (contains "QUORATE_MANAGEMENT_PUBLIC_METRICS" (toJson .Values.extraEnv)) }}
-{{- if and .Values.ingress.enabled (not $isChosen) }}
-- { name: QUORATE_MANAGEMENT_PUBLIC_METRICS, value: "false" }
 {{- end }}
 {{- /* For a backup that is piped to restore-queue. The root is read-only, and an emptyDir would make `kubectl drain` refuse the pod. */}}
 {{- if not (regexMatch `"name":"TMPDIR"|"mountPath":"/tmp/?"` (list .Values.extraEnv .Values.extraVolumeMounts .Values.overrides | toJson)) }}

@@ -64,6 +64,9 @@ the deployment tools from pruning them.
     {{- $wanted = append $wanted (list "--login" "topologySecret" (include "quorate.topologySecret" .)) -}}
   {{- end -}}
 {{- end -}}
+{{- if and (include "quorate.hasSyncJobs" .) (include "quorate.hasMetricsToken" .) -}}
+  {{- $wanted = append $wanted (list "--token" "metricsSecret" (include "quorate.metricsSecret" .)) -}}
+{{- end -}}
 {{- range $section, $override := dict "peerTls" "peerCertificate" "tls" "certificate" -}}
   {{- if and (include "quorate.hasSyncJobs" $) (include "quorate.tlsIsGenerated" (list $ $section)) -}}
     {{- $wanted = append $wanted (list "--certificate" $override (include "quorate.generatedTls" (list $ $section))) -}}

@@ -9,14 +9,17 @@
   {{- end -}}
 {{- end -}}
 {{- with .Values.peerTls -}}
-  {{- if and (not .enabled) (or .existingSecret .certManager.issuerRef.name) -}}
-    {{- $warnings = append $warnings "peerTls: the certificate values have no effect, because peerTls.enabled is false." -}}
+  {{- if and (not .enabled) (or .clusterSecret .existingSecret .certManager.issuerRef.name) -}}
+    {{- $warnings = append $warnings "peerTls: the other values have no effect, because peerTls.enabled is false." -}}
   {{- end -}}
 {{- end -}}
 {{- if and .Values.auth.existingSecret .Values.auth.password -}}
   {{- $warnings = append $warnings "auth.password has no effect, because the password comes from auth.existingSecret." -}}
 {{- else if regexMatch "^\ufeff|[\r\n]$" (.Values.auth.password | default "") -}}
   {{- $warnings = append $warnings "auth.password begins with a byte-order mark or ends with a line break, which is part of the password." -}}
+{{- end -}}
+{{- if and (eq (include "quorate.credentials" . | fromJson).password "guest") (without (dig "loopbackUsers" (list "guest") .Values.auth) (include "quorate.firstUser" .)) -}}
+  {{- $warnings = append $warnings "auth: the password guest works only in a node's own pod, so applications, backups and scale-downs cannot log in with it. Choose another." -}}
 {{- end -}}
 {{- $definitions := include "quorate.definitions" . -}}
 {{- range $kind, $name := dict "Secret" .Values.definitions.existingSecret "ConfigMap" .Values.definitions.existingConfigMap -}}
@@ -33,7 +36,16 @@
 {{- if and .Values.metrics.serviceMonitor.enabled .Values.metrics.podMonitor.enabled -}}
   {{- $warnings = append $warnings "metrics: both monitors are enabled, so each node is scraped twice. Enable only one." -}}
 {{- end -}}
+{{- if and (or .Values.metrics.serviceMonitor.enabled .Values.metrics.podMonitor.enabled) (not (include "quorate.hasMetricsToken" .)) (not ((.Values.config).management).public_metrics) -}}
+  {{- $warnings = append $warnings "metrics: the monitor gets only totals, because no token can be generated without rbac.create and syncJobs.enabled. Set config.management.metrics_token." -}}
+{{- end -}}
 {{- $config := .Values.config | default dict -}}
+{{- if or ($config.cluster).secret ($config.cluster).secret_file -}}
+  {{- $warnings = append $warnings "config.cluster: the chart does not use secret or secret_file. Name a Secret in peerTls.clusterSecret instead." -}}
+{{- end -}}
+{{- if ($config.node).state_dir -}}
+  {{- $warnings = append $warnings "config.node.state_dir has no effect, because the image sets QUORATE_NODE_STATE_DIR. Set that variable in extraEnv." -}}
+{{- end -}}
 {{- with include "quorate.ingressPrefix" . -}}
   {{- $prefix := dig "management" "path_prefix" . $config | default "" | toString | printf "/%s" | clean -}}
   {{- if not (or (hasPrefix (printf "%s/" .) (printf "%s/" $prefix)) (hasPrefix (printf "%s/" $prefix) . | and (ne $prefix "/"))) -}}

@@ -3,7 +3,7 @@
 {{- if not (include "quorate.hasSyncJobs" $) }}
 {{- include "quorate.object" (list $ $object (include "quorate.generatedTls" (list $ $section))) }}
 {{- end }}
-{{- else if and (get $.Values $section).enabled (not (get $.Values $section).existingSecret) }}
+{{- else if and (get $.Values $section).enabled (get $.Values $section).certManager.issuerRef.name }}
 {{- include "quorate.object" (list $ $object (include "quorate.issuedTls" (list $ $section))) }}
 {{- end }}
 {{- end }}

@@ -18,8 +18,16 @@ pub(crate) struct Broker {
 
 impl Broker {
     pub(crate) fn new(user: &str, password: &str) -> Self {
+        Self::with_header(format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}"))))
+    }
+
+    pub(super) fn with_token(token: &str) -> Self {
+        Self::with_header(format!("Bearer {token}"))
+    }
+
+    fn with_header(authorization: String) -> Self {
         let agent = Agent::config_builder().proxy(None).timeout_global(Some(TIMEOUT)).build().into();
-        Broker { agent, authorization: format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}"))) }
+        Broker { agent, authorization }
     }
 
     pub(crate) fn get(&self, node: Ipv4Addr, path: &str) -> Result<Value> {

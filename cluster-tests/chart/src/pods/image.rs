@@ -80,7 +80,7 @@ impl Image {
             "User": "65532:65532", "Entrypoint": ["/usr/bin/quorate"], "Cmd": ["server"],
             "Env": ["PATH=/usr/bin", "QUORATE_NODE_DATA_DIR=/var/lib/quorate", "QUORATE_LISTEN_AMQP=*:5672",
                     "QUORATE_LISTEN_HTTP=*:15672", "QUORATE_LISTEN_PROMETHEUS=*:15692",
-                    "QUORATE_LISTEN_PEER=*:25672"],
+                    "QUORATE_LISTEN_PEER=*:25672", "QUORATE_NODE_STATE_DIR=/var/lib/quorate/state"],
         });
         Ok(Image { root, config })
     }

@@ -52,6 +52,7 @@ pub(super) const ALL: &[Scenario] = &[
     slow("scale-by-sync", "from 3 replicas to 1, without lookup", members::scale_by_sync),
     slow("scale-by-hand", "fewer replicas by kubectl, without Helm's Job", members::scale_by_hand),
     slow("certificates", "the certificates between nodes are renewed", upgrades::certificates),
+    slow("cluster-secret", "a release changes from certificates to a cluster secret", upgrades::to_cluster_secret),
     slow("out-of-memory", "the kernel kills the leader for its memory", limits::out_of_memory),
     slow("full-disk", "the volume of a pod runs full", limits::full_disk),
 ];

@@ -39,7 +39,7 @@ const UNDER_LOAD: [Step; 5] = [
 const AFTERWARDS: [Step; 11] = [
     ("kubectl exec adds a user", add_user),
     ("an imported guest logs in only from a node's pod", check_guest),
-    ("with an Ingress, only the Prometheus port has metrics without a login", check_metrics),
+    ("without a login, both ports serve only totals", check_metrics),
     ("definitions that would replace the administrator: a refusal, or a warning", refuse_definitions),
     ("a backup that cannot start fails at its deadline", time_out_backup),
     ("a backup, and a queue restored by a Job and from a pipe", restore_queue),
@@ -148,9 +148,12 @@ fn check_guest(guide: &Guide<'_>) -> Result<()> {
 fn check_metrics(guide: &Guide<'_>) -> Result<()> {
     let pod = guide.stage.object("pods", "0")?;
     let client = ureq::Agent::config_builder().proxy(None).http_status_as_error(false).build().new_agent();
-    for (port, expected) in [(15672, 401), (15692, 200)] {
-        let status = client.get(format!("http://{}:{port}/metrics", text(&pod["status"]["podIP"]))).call()?.status();
-        ensure!(status == expected, "port {port} answers {status}");
+    for port in [15672, 15692] {
+        for (path, expected) in [("metrics", 200), ("metrics/per-object", 401)] {
+            let url = format!("http://{}:{port}/{path}", text(&pod["status"]["podIP"]));
+            let status = client.get(&url).call()?.status();
+            ensure!(status == expected, "{url} answers {status}");
+        }
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::{HAND_OVER, PATIENCE, Stage};
 use crate::{
     helm::NAMESPACE,
-    pods::{data, stage::OLD},
+    pods::{Broker, data, stage::OLD},
 };
 
 /// Upgrades from the first version to this one. That version has other health checks, no hook, and no TLS between nodes.
@@ -40,19 +40,44 @@ pub(super) fn from_old(stage: &mut Stage) -> Result<()> {
 /// Changes a setting that only a restart brings into force, with a chart that is rendered without `lookup`.
 pub(super) fn settings(stage: &mut Stage) -> Result<()> {
     let secrets = |stage: &Stage| {
-        ["admin", "peer-tls"].map(|name| {
+        ["admin", "peer-tls", "metrics"].map(|name| {
             let secret = stage.cluster.object("Secret", &format!("{}-{name}", stage.cluster.name()));
             secret.map(|secret| secret["data"].clone())
         })
     };
-    stage.cluster.sync(&[])?;
+    let monitor = "--set=metrics.podMonitor.enabled=true";
+    stage.cluster.sync(&[monitor])?;
     stage.settle(3, PATIENCE)?;
     stage.start_load()?;
     stage.begin("changed settings", HAND_OVER)?;
     let (before, generated) = (addresses(stage), secrets(stage));
-    stage.cluster.sync(&["--set", "podAnnotations.changed=yes"])?;
-    ensure!(secrets(stage) == generated, "the second sync changed the password or the certificates");
+    stage.cluster.sync(&[monitor, "--set", "podAnnotations.changed=yes"])?;
+    ensure!(secrets(stage) == generated, "the second sync changed a generated Secret");
     all_replaced(stage, &before)?;
+    let metrics = stage.cluster.object("Secret", &format!("{}-metrics", stage.cluster.name())).context("no token")?;
+    let token = String::from_utf8(data(&metrics)?.remove("token").unwrap_or_default())?;
+    for node in addresses(stage) {
+        Broker::with_token(&token).cluster(node).context("the metrics token is refused")?;
+    }
+    stage.finish()
+}
+
+/// Takes the guide's three steps from generated certificates to a cluster secret.
+pub(super) fn to_cluster_secret(stage: &mut Stage) -> Result<()> {
+    let data = json!({"secret": BASE64_STANDARD.encode("the secret of this cluster")});
+    let metadata = json!({"name": "cluster-secret", "namespace": NAMESPACE});
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data});
+    let objects = format!("--set-json=extraObjects=[{secret}]");
+    let (optional, named) = ("--set=peerTls.optional=true", "--set=peerTls.clusterSecret=cluster-secret");
+    stage.install(&[&objects])?;
+    stage.settle(3, PATIENCE)?;
+    stage.start_load()?;
+    for values in [&[optional][..], &[optional, named], &[named]] {
+        stage.begin(&values.join(" "), HAND_OVER)?;
+        let before = addresses(stage);
+        stage.install(&[values, &[&objects]].concat())?;
+        all_replaced(stage, &before)?;
+    }
     stage.finish()
 }
 
