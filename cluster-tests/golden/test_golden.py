@@ -6,6 +6,7 @@
 import contextlib
 import itertools
 import json
+import socket
 import tarfile
 import time
 
@@ -192,8 +193,7 @@ class Visit(Vhost):
     def read_queue(self, name, record):
         wanted = len(record["ready"])
         until(lambda: self.count(name) >= wanted, lambda: f"{self.count(name)} of {wanted} in {self.name}/{name}", 70)
-        # A cluster that stays at a format before 4 cannot search. Then `unsettled` has counted them.
-        if record.get("delayed") and self.nodes.api("GET", "upgrade")["data_format"] >= 4:
+        if record.get("delayed"):
             search = self.nodes.api("GET", f"quorate/queues/{self.name}/{name}/messages/search")
             assert [message["payload"] for message in search["messages"]] == record["delayed"]
         return list(itertools.islice(self.deliveries(name, **{"x-sender-identity": "headers"}), self.count(name)))
@@ -266,6 +266,7 @@ def two_nodes(golden):
     """The majority needs n3, which is behind. Then n1 returns in place of n2, and must give up its uncommitted tail."""
     nodes = golden.nodes()
     nodes.run("n2", "n3")
+    assert nodes.api("GET", "upgrade")["data_format"] >= 5
     golden.check(nodes, ["n1", "n3"])
 
 
@@ -318,6 +319,19 @@ def test_each_history_has_its_data():
 @pytest.mark.parametrize(("name", "way"), list(cases()))
 def test_a_directory_opens_whole(golden, way):
     way(golden)
+
+
+@pytest.mark.parametrize("name", ["release-4-logs"])
+def test_a_lone_node_with_an_old_format_serves_nobody_and_switches_nothing(golden):
+    nodes = golden.nodes()
+    nodes.launch("n1")
+    login = ["ctl", "--node", f"{HOST}:{nodes.http}", "--data-dir", nodes.folder / "n1"]
+    insist(*login, "upgrade", "status")
+    for words in ["queues", "declare", "q"], ["upgrade", "hold"]:
+        assert "waiting for the cluster to switch to data format 5 (node n2 is down" in quorate(*login, *words).stderr
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection((HOST, nodes.amqp))
+    assert nodes.total("n1", "quorate_storage_data_format") == 4
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in DATA.glob("*.backup")))

@@ -20,15 +20,6 @@ struct Args {
     /// Binary of the last release, from which nodes are upgraded
     #[arg(long)]
     old_binary: Option<PathBuf>,
-    /// Binary of the third release, from which nodes are upgraded
-    #[arg(long)]
-    third_binary: Option<PathBuf>,
-    /// Binary of the second release, from which nodes are upgraded
-    #[arg(long)]
-    second_binary: Option<PathBuf>,
-    /// Binary of the first release, from which nodes are upgraded
-    #[arg(long)]
-    first_binary: Option<PathBuf>,
     /// Lists the scenarios; with --scenario S18-sweep, S38 or S39, also all cells of that one
     #[arg(long)]
     list: bool,
@@ -51,7 +42,7 @@ struct Args {
     #[arg(long)]
     untimed: bool,
     /// TLS for clients and between nodes. An earlier version, which may have none, is left out
-    #[arg(long, conflicts_with_all = ["old_binary", "third_binary", "second_binary", "first_binary"])]
+    #[arg(long, conflicts_with = "old_binary")]
     tls: bool,
 }
 
@@ -90,9 +81,6 @@ fn start(args: Args) -> Result<bool> {
         binary: args.broker.context("which broker?")?,
         shim: args.shim.context("which library?")?,
         old_binary: args.old_binary,
-        third_binary: args.third_binary,
-        second_binary: args.second_binary,
-        first_binary: args.first_binary,
         folder: paths::root()?.join("target/faults"),
         scenarios: args.scenario,
         except: args.except,

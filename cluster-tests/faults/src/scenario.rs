@@ -60,44 +60,14 @@ pub struct Scenario {
     pub settings: &'static str,
     /// Further settings of the nodes.
     pub variables: Variables,
-    /// The release with which nodes start, if they are upgraded.
-    pub upgrades_from: Option<Release>,
+    /// Whether nodes start with the last release.
+    pub upgrades: bool,
     /// Whether the scenario is among those that every change must pass.
     pub is_quick: bool,
     /// Makes the plan of the clients.
     pub plan: fn() -> Plan,
     /// Makes the faults, most of them for as long as [`Stage::goes_on`].
     pub run: fn(&mut Stage) -> Result<()>,
-}
-
-/// A release from which a cluster is upgraded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Release {
-    /// The first one, with data format 1: it has no streams, and does not record senders.
-    First,
-    /// The second one, with data format 2: it has streams, but no AMQP 1.0, MQTT or shovels.
-    Second,
-    /// The third one, with data format 3.
-    Third,
-    /// The last one, or any other from 0.4.0 on that is given in its place.
-    Last,
-}
-
-impl Release {
-    /// Returns the format of the release's data directory, unless its nodes have to be asked.
-    pub const fn data_format(self) -> Option<u64> {
-        match self {
-            Release::First => Some(1),
-            Release::Second => Some(2),
-            Release::Third => Some(3),
-            Release::Last => None,
-        }
-    }
-
-    /// Returns whether the release has AMQP 1.0, MQTT and shovels.
-    pub const fn has_newer_clients(self) -> bool {
-        !matches!(self, Release::First | Release::Second)
-    }
 }
 
 /// Gives stores little memory, so that they write files though little is published.
@@ -117,7 +87,7 @@ impl Scenario {
             has_mqtt: false,
             settings: SMALL,
             variables: &[],
-            upgrades_from: None,
+            upgrades: false,
             is_quick: false,
             plan: Plan::standard,
             run,
@@ -135,10 +105,9 @@ impl Scenario {
         self
     }
 
-    /// Starts the nodes with a release. They listen for MQTT if it has that.
-    const fn upgrading(mut self, release: Release) -> Self {
-        self.upgrades_from = Some(release);
-        self.has_mqtt = release.has_newer_clients();
+    /// Starts the nodes with the last release. They listen for MQTT.
+    const fn upgrading(mut self) -> Self {
+        (self.upgrades, self.has_mqtt) = (true, true);
         self
     }
 
@@ -211,10 +180,6 @@ pub const ALL: &[Scenario] = &[
     damage::REVERTED,
     restarts::ROLLING,
     upgrades::WITH_DOWNGRADE,
-    upgrades::HELD_AT_THIRD,
-    upgrades::HELD_AT_SECOND,
-    upgrades::HELD_BY_SENDERS,
-    upgrades::HELD_AT_FIRST,
     herd::HERD,
     clients::CLIENTS,
     letters::KILLS,
@@ -235,15 +200,9 @@ pub const ALL: &[Scenario] = &[
     fanout::WIDE,
     fanout::KILLS,
     upgrades::FROM_LAST,
-    upgrades::FROM_THIRD,
-    upgrades::FROM_SECOND,
-    upgrades::FROM_FIRST,
     growth::GROW,
     replicas::FIVE,
     upgrades::then_growth::FROM_LAST,
-    upgrades::then_growth::FROM_THIRD,
-    upgrades::then_growth::FROM_SECOND,
-    upgrades::then_growth::FROM_FIRST,
     moves::BACKLOG,
     moves::KILLS,
     mqtt::KILL,

@@ -20,7 +20,7 @@ use crate::{
     },
     history::{Clock, Merged},
     plan::Plan,
-    scenario::{Release, Scenario},
+    scenario::Scenario,
     witness::Witness,
     workload::{DECLARED, Load},
     world::{Listeners, Shape, World},
@@ -80,8 +80,6 @@ pub struct Stage {
     pub findings: Vec<Finding>,
     /// Whether gaps that exceed their bounds are findings.
     pub is_timed: bool,
-    /// The release with which the nodes started, if they are upgraded.
-    pub upgrades_from: Option<Release>,
     clock: Clock,
     marks: Vec<Mark>,
     until: Instant,
@@ -278,9 +276,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
     };
     let world = World::build(&setting.world, &setting.binary, shape, setting.seed)?;
     let clock = Clock::new();
-    let mut plan = (scenario.plan)();
-    plan.has_amqp10 &= scenario.upgrades_from.is_none_or(Release::has_newer_clients);
-    let plan = Arc::new(plan);
+    let plan = Arc::new((scenario.plan)());
     let witness = Witness::start(&setting.world, clock)?;
     let load = Load::start(&plan, &world, &history, clock, setting.seed)?;
     let mut stage = Stage {
@@ -290,7 +286,6 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
         plan: Arc::clone(&plan),
         findings: Vec::new(),
         is_timed: setting.is_timed,
-        upgrades_from: scenario.upgrades_from,
         clock,
         marks: Vec::new(),
         until: Instant::now() + setting.faults_for,

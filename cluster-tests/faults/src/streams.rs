@@ -50,7 +50,7 @@ struct Shared {
     /// The nodes by their numbers.
     nodes: BTreeMap<usize, Node>,
     /// Checks deliveries over AMQP, if the stream's policy has them signed.
-    signed: Option<Signed>,
+    signed: Option<Verifier>,
     is_over: AtomicBool,
     findings: Mutex<Findings>,
 }
@@ -62,18 +62,10 @@ struct Node {
     amqp_confirms: AtomicU64,
 }
 
-/// The signatures that deliveries must have.
-#[derive(Clone, Debug)]
-pub(crate) struct Signed {
-    pub(crate) verifier: Verifier,
-    /// Set if all nodes record senders.
-    pub(crate) requires_sender: bool,
-}
-
 impl Streams {
     /// Declares the stream, and starts a publisher and a reader of AMQP on each node. A node with a listener for the
     /// stream protocol also gets a named publisher, a reader and a member of a consumer group.
-    pub(crate) fn start(world: &World, signed: Option<Signed>) -> Result<Self> {
+    pub(crate) fn start(world: &World, signed: Option<Verifier>) -> Result<Self> {
         amqp::declare(world.amqp(1))?;
         let node = |number| {
             (number, Node { amqp: world.amqp(number), stream: world.stream(number), amqp_confirms: AtomicU64::new(0) })

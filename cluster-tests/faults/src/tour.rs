@@ -12,7 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
     disk_sweep, isolation, report,
-    scenario::{ALL, Release},
+    scenario::ALL,
     secure,
     stage::{self, Outcome, Setting},
     world,
@@ -33,12 +33,6 @@ pub struct Tour {
     pub shim: PathBuf,
     /// The last release of the broker. Without it, the scenarios that upgrade from it are skipped.
     pub old_binary: Option<PathBuf>,
-    /// The third release of the broker. Without it, the scenarios that upgrade from it are skipped.
-    pub third_binary: Option<PathBuf>,
-    /// The second release of the broker. Without it, the scenarios that upgrade from it are skipped.
-    pub second_binary: Option<PathBuf>,
-    /// The first release of the broker. Without it, the scenarios that upgrade from it are skipped.
-    pub first_binary: Option<PathBuf>,
     /// The folder for histories and reports. A run replaces what an earlier one with the same scenario and seed has
     /// left.
     pub folder: PathBuf,
@@ -101,14 +95,8 @@ pub fn run(tour: &Tour) -> Result<bool> {
     };
     let (mut outcomes, mut skipped) = (Vec::new(), Vec::new());
     for scenario in chosen {
-        let (old_binary, no_upgrade) = match scenario.upgrades_from {
-            None => (None, None),
-            Some(Release::Last) => (tour.old_binary.clone(), Some("no --old-binary is given")),
-            Some(Release::Third) => (tour.third_binary.clone(), Some("no --third-binary is given")),
-            Some(Release::Second) => (tour.second_binary.clone(), Some("no --second-binary is given")),
-            Some(Release::First) => (tour.first_binary.clone(), Some("no --first-binary is given")),
-        };
-        let no_upgrade = no_upgrade.filter(|_| old_binary.is_none());
+        let old_binary = tour.old_binary.clone().filter(|_| scenario.upgrades);
+        let no_upgrade = (scenario.upgrades && old_binary.is_none()).then_some("no --old-binary is given");
         if let Some(why) = host.lacks(scenario.need).or(no_upgrade) {
             println!("\n{} {}: skipped, {why}", scenario.id, scenario.title);
             skipped.push((scenario.id, why.to_owned()));

@@ -88,15 +88,6 @@ pub enum Listeners {
     All,
 }
 
-/// A setting with which upgraded nodes keep their data format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hold {
-    /// `cluster.hold_upgrade = true`
-    Upgrade,
-    /// `senders.record = false`, with which nodes also record no senders.
-    Senders,
-}
-
 /// One of two versions of the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version {
@@ -310,11 +301,6 @@ impl World {
         };
         self.nodes[number - 1].binary.clone_from(binary);
         Ok(())
-    }
-
-    /// Gives these nodes, and no others, a setting that holds the upgrade, from their next start on.
-    pub fn hold_upgrade(&mut self, numbers: &[usize], hold: Hold) {
-        (1..).zip(&mut self.nodes).for_each(|(number, node)| node.hold = numbers.contains(&number).then_some(hold));
     }
 
     /// Kills nodes, all at once.

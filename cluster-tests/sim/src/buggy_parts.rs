@@ -100,6 +100,14 @@ impl LogStore for BuggyStore {
         self.store.read_node_value(name)
     }
 
+    fn format(&self) -> capabilities::DataFormat {
+        self.store.format()
+    }
+
+    fn raise_format(&self, format: capabilities::DataFormat) -> Result<(), Error> {
+        self.store.raise_format(format)
+    }
+
     fn write_node_value(&self, name: &str, value: Bytes) -> Result<(), Error> {
         self.store.write_node_value(name, value)
     }
@@ -333,15 +341,6 @@ impl Groups for BuggyGroups {
         start: queue::StreamStart,
     ) -> BoxFuture<StreamBatches> {
         self.replication.read_stream_batches(group, queue, start)
-    }
-
-    fn ask_stream(
-        &self,
-        group: GroupId,
-        queue: QueueId,
-        question: queue::StreamQuestion,
-    ) -> BoxFuture<queue::StreamFacts> {
-        self.replication.ask_stream(group, queue, question)
     }
 
     fn query_stream(&self, group: GroupId, stream: QueueId, query: stream::Query) -> BoxFuture<stream::Answer> {

@@ -166,6 +166,7 @@ pub(crate) fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) ->
 
 /// Sets up the new cluster, as the server does.
 pub(crate) async fn bootstrap(replication: Replication) {
+    replication.format_served().await;
     while !replication.read().is_bootstrapped() {
         replication.propose(bootstrap_command()).await.ok();
         tokio::time::sleep(RETRY).await;

@@ -32,6 +32,6 @@ pub struct NodeVersion {
     pub version: Option<String>,
     /// The newest data format that it reads, if that is known.
     pub latest_data_format: Option<u32>,
-    /// Whether its settings hold the upgrade. The releases up to 0.4.0 do not report that.
+    /// Set for a node of 0.5.0 whose settings hold the upgrade.
     pub holds_upgrade: bool,
 }

@@ -8,7 +8,6 @@ mod binding_checks;
 mod event;
 mod external;
 mod gate;
-mod layout;
 mod limits;
 mod log;
 mod login;
@@ -28,7 +27,6 @@ use std::{collections::VecDeque, net::SocketAddr, sync::Arc};
 
 use auth::{Fingerprint, Grants};
 use bytes::Bytes;
-use message::Layout;
 use metadata::ConnectionId;
 use types::{FieldTable, ShortStr, Timestamp};
 
@@ -95,8 +93,6 @@ pub struct Client {
     pub(crate) external: Option<Box<External>>,
     /// Numbers and stamps its messages.
     pub(crate) stamps: Stamps,
-    /// The layout of its records in streams, as it was last looked up.
-    record_layout: Layout,
     pub(crate) protocol: ProtocolLabel,
     events: VecDeque<ClientEvent>,
     connected_at: Timestamp,
@@ -168,7 +164,6 @@ impl Client {
             tally: Tally::default(),
             external: None,
             stamps: Stamps::default(),
-            record_layout: Layout::ReservedExchange,
             protocol,
             events: VecDeque::new(),
             secured: None,

@@ -8,7 +8,6 @@ mod deliver;
 mod dispatch;
 mod gateway;
 mod group;
-mod legacy;
 mod publish;
 mod request;
 mod subscribe;
@@ -20,7 +19,6 @@ use std::{
     sync::Arc,
 };
 
-use queue::Mark;
 use types::ConsumerKey;
 
 use self::{access::Stream, dispatch::Pending, gateway::Gateway, publish::Publisher, subscribe::Subscription};
@@ -51,8 +49,6 @@ pub struct Streams {
     last_served: u32,
     /// Numbers publishers and subscriptions, whose ids the client uses again.
     last_number: u32,
-    /// The offsets of data format 2 that this client has reserved in their streams.
-    legacy_marks: BTreeSet<Mark>,
     /// The version of the rights at which publishers and subscriptions were checked.
     access_version: u64,
 }
@@ -71,7 +67,6 @@ impl Streams {
             subscriptions: BTreeMap::new(),
             last_served: 0,
             last_number: 0,
-            legacy_marks: BTreeSet::new(),
             access_version: 0,
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::{Capability, Level};
+use crate::{Feature, Level};
 
 /// A data format. It includes all earlier ones, and a cluster never returns to one of those.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,15 +12,8 @@ pub struct DataFormat {
     level: u8,
 }
 
-/// The formats to which a command switches the cluster, with the name and description of their feature flags.
-/// Format 2 has none: it begins with the first signing key or policy for senders.
-const FLAGS: [(DataFormat, &str, &str); 4] = [
-    (DataFormat::V3, "data_format_3", "Data format 3, which AMQP 1.0, MQTT, shovels, federation and queue moves need"),
-    (
-        DataFormat::V4,
-        "data_format_4",
-        "Data format 4, which queues need to deliver past lost messages, and to drop them",
-    ),
+/// The formats in which a node serves, with the name and description of their feature flags.
+const FLAGS: [(DataFormat, &str, &str); 2] = [
     (DataFormat::V5, "data_format_5", "Data format 5, in which the cluster can hold its next upgrade"),
     (DataFormat::V6, "data_format_6", "Data format 6, in which queues keep messages that earlier formats drop"),
 ];
@@ -41,13 +34,27 @@ impl DataFormat {
 
     /// The newest format that this version reads and writes.
     pub const LATEST: Self = Self::V6;
+    /// The oldest format in which this version serves. A cluster with an older one switches before it admits a client.
+    pub const PREVIOUS: Self = Self::V5;
     /// All formats, the oldest first.
     pub const ALL: [Self; 6] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5, Self::V6];
 
-    /// Returns whether data in this format may use the capability.
+    /// Returns whether data in this format may use the feature.
     #[inline]
-    pub fn has(self, capability: Capability) -> bool {
-        self.level().has(capability)
+    pub fn has(self, feature: impl Feature) -> bool {
+        self.includes(feature.format())
+    }
+
+    /// Returns this format, which is the first with the feature of that name, unless a test gives the feature to all.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn unless_forced(self, _name: &str) -> Self {
+        #[cfg(feature = "injected-bugs")]
+        if crate::injected_bugs::FORCED.get() == Some(_name) {
+            return Self::V1;
+        }
+        self
     }
 
     /// Returns whether this is the other format or a later one.
@@ -79,13 +86,13 @@ impl DataFormat {
         Level::new(self.level as u32)
     }
 
-    /// Returns the formats to which a command can switch a cluster, the oldest first, each with the name and the description
+    /// Returns the formats in which a node serves, the oldest first, each with the name and the description
     /// of its feature flag.
     pub fn flags() -> impl DoubleEndedIterator<Item = (DataFormat, &'static str, &'static str)> {
         FLAGS.into_iter()
     }
 
-    /// Returns the name of the first feature flag that brings this format.
+    /// Returns the name of the feature flag that brings this format.
     pub fn flag(self) -> &'static str {
         let (_, name, _) = Self::flags().find(|(format, ..)| format.includes(self)).expect("the latest has a flag");
         name
@@ -115,11 +122,5 @@ mod tests {
             assert!(pair[0].level < pair[1].level);
         }
         assert_eq!(DataFormat::ALL.last(), Some(&DataFormat::LATEST));
-    }
-
-    #[test]
-    fn a_format_without_a_flag_comes_with_the_next_one() {
-        let flags = DataFormat::ALL.map(DataFormat::flag);
-        assert_eq!(flags, [3, 3, 3, 4, 5, 6].map(|number| format!("data_format_{number}")));
     }
 }

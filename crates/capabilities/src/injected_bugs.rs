@@ -2,9 +2,7 @@
 
 use std::cell::Cell;
 
-use crate::Capability;
-
 thread_local! {
-    /// A capability that every format and level has on this thread.
-    pub static FORCED: Cell<Option<Capability>> = const { Cell::new(None) };
+    /// The name of a feature that every format has on this thread.
+    pub static FORCED: Cell<Option<&'static str>> = const { Cell::new(None) };
 }

@@ -1,23 +1,27 @@
 //! Feature levels: what a node's version understands.
 
-use crate::{Capability, DataFormat};
+use crate::{Capability, DataFormat, Feature};
 
 /// A feature level, which each node announces to its peers. It includes all lower ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Level(u32);
 
-/// What has to be true before a [`Capability`] is used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Requirement {
-    /// The nodes that take part have this level. A hold does not delay it.
-    Level(Level),
-    /// The cluster has switched to this format, which all its members read.
-    Format(DataFormat),
-}
-
 impl Level {
     /// The level of this version.
     pub const OWN: Level = DataFormat::LATEST.level();
+
+    /// Checks that this version talks to a node of this level: one of the previous release, or of a later one.
+    ///
+    /// # Errors
+    /// The reason, with what to do about that node.
+    pub fn check_peer(self) -> Result<(), &'static str> {
+        if self.includes(DataFormat::PREVIOUS.level()) {
+            return Ok(());
+        }
+        Err(
+            "a node of 0.6 talks to no release before 0.5.0: upgrade all nodes to 0.5.0 first, or stop all and start 0.6 on each",
+        )
+    }
 
     /// Returns the level with this number, which may be that of a later version.
     #[inline]
@@ -33,7 +37,7 @@ impl Level {
     /// Returns whether a node of this level understands the capability.
     #[inline]
     pub fn has(self, capability: Capability) -> bool {
-        self.includes(capability.requirement().level())
+        self.includes(capability.format().level())
     }
 
     /// Returns whether this is the other level or a higher one.
@@ -45,17 +49,6 @@ impl Level {
     /// Returns the newest of this version's formats that a node of this level reads.
     pub fn format(self) -> DataFormat {
         DataFormat::ALL.into_iter().rfind(|format| self.includes(format.level())).unwrap_or_default()
-    }
-}
-
-impl Requirement {
-    /// Returns the lowest level of a node that meets the requirement.
-    #[inline]
-    pub const fn level(self) -> Level {
-        match self {
-            Requirement::Level(level) => level,
-            Requirement::Format(format) => format.level(),
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::{Capability, Requirement};
+use crate::{Capability, Feature};
 
 /// The error of a request that needs a capability which the cluster lacks. Its text says what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,17 +22,14 @@ impl From<Capability> for Missing {
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let subject = self.capability.subject();
-        match (self.capability.requirement(), self.member.as_deref()) {
-            (Requirement::Level(_), member) => {
-                let member = member.unwrap_or("a node");
-                write!(f, "{member} runs an older version that does not support {subject}: upgrade it first")
-            }
-            (Requirement::Format(_), Some(member)) => write!(
+        match &self.member {
+            Some(member) => write!(
                 f,
                 "{member} is down or runs an older version that does not support {subject}: start or upgrade it first"
             ),
-            (Requirement::Format(format), None) => {
-                write!(f, "{subject} needs the feature flag {}: upgrade all nodes, and enable it", format.flag())
+            None => {
+                let flag = self.capability.format().flag();
+                write!(f, "{subject} needs the feature flag {flag}: upgrade all nodes, and enable it")
             }
         }
     }
@@ -46,15 +43,11 @@ mod tests {
 
     #[test]
     fn a_refusal_says_what_to_do() {
-        let on_member = |capability| Missing { capability, member: Some("node 2 (b)".to_owned()) }.to_string();
         assert_eq!(
-            Missing::from(Capability::QueueSearch).to_string(),
-            "searching a queue needs the feature flag data_format_4: upgrade all nodes, and enable it"
+            Missing::from(Capability::Parking).to_string(),
+            "parking messages needs the feature flag data_format_6: upgrade all nodes, and enable it"
         );
-        assert_eq!(
-            on_member(Capability::LookAround),
-            "node 2 (b) runs an older version that does not support look-around in patterns: upgrade it first"
-        );
-        assert!(on_member(Capability::QueueMoves).ends_with("moving queues: start or upgrade it first"));
+        let on_member = Missing { capability: Capability::Parking, member: Some("node 2 (b)".to_owned()) };
+        assert!(on_member.to_string().ends_with("parking messages: start or upgrade it first"));
     }
 }

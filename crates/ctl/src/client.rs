@@ -155,8 +155,7 @@ impl Client {
     /// # Errors
     /// When it is not, or does not answer.
     pub fn health(&self, what: &str) -> Result<()> {
-        // Older nodes know the first two by these paths only.
-        let path = format!("/{}/{what}", if what == "startup" { "healthz" } else { "health" });
+        let path = format!("/healthz/{what}");
         self.document(&path, self.agent.get(format!("{}{path}", self.base)).call()).map(drop)
     }
 

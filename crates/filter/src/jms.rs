@@ -20,7 +20,7 @@ const PRIORITY_MAX: u8 = 9;
 const ID_TYPES: [&[u8]; 5] = [b"AMQP_UUID:", b"AMQP_ULONG:", b"AMQP_BINARY:", b"AMQP_STRING:", b"AMQP_NO_PREFIX:"];
 
 /// The text of a message ID or correlation ID. The IDs that Qpid JMS generates have about 50 bytes.
-pub(crate) type Id = SmallVec<[u8; 128]>;
+pub(crate) type Id = SmallVec<u8, 128>;
 
 /// A header or a `JMSX` property that is not stored as an application property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -108,7 +108,7 @@ pub(crate) fn message_id(value: &Value<'_>) -> Option<Id> {
 pub(crate) fn correlation_id(value: &Value<'_>) -> Option<Id> {
     match value {
         Value::String(text) if has_type_prefix(text) => Some(concat(b"ID:AMQP_STRING:", text)),
-        Value::String(text) => Some(Id::from_slice(text)),
+        Value::String(text) => Some(Id::from(*text)),
         Value::Ulong(number) => {
             let mut digits = [0; 20];
             let mut unused = &mut digits[..];
@@ -117,7 +117,7 @@ pub(crate) fn correlation_id(value: &Value<'_>) -> Option<Id> {
             Some(concat(b"ID:AMQP_ULONG:", &digits[..digits.len() - unused_len]))
         }
         Value::Uuid(bytes) => {
-            let mut id = Id::from_slice(b"ID:AMQP_UUID:");
+            let mut id = Id::from(&b"ID:AMQP_UUID:"[..]);
             for (index, byte) in bytes.iter().enumerate() {
                 if matches!(index, 4 | 6 | 8 | 10) {
                     id.push(b'-');
@@ -127,7 +127,7 @@ pub(crate) fn correlation_id(value: &Value<'_>) -> Option<Id> {
             Some(id)
         }
         Value::Binary(bytes) => {
-            let mut id = Id::from_slice(b"ID:AMQP_BINARY:");
+            let mut id = Id::from(&b"ID:AMQP_BINARY:"[..]);
             id.extend(bytes.iter().copied().flat_map(hex));
             Some(id)
         }
@@ -140,8 +140,8 @@ fn has_type_prefix(text: &[u8]) -> bool {
 }
 
 fn concat(prefix: &[u8], text: &[u8]) -> Id {
-    let mut id = Id::from_slice(prefix);
-    id.extend_from_slice(text);
+    let mut id = Id::from(prefix);
+    id.extend(text);
     id
 }
 

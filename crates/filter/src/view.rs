@@ -1,7 +1,7 @@
 //! Reads the parts of a message that a filter refers to, in one pass over each section.
 
 use message::amqp10::{DecodeError, Items, Section, Sections, Value};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::{
     dialect::Dialect,
@@ -16,7 +16,7 @@ use crate::{
 const PRIORITY_DEFAULT: u8 = 4;
 
 /// The values of the keys of a plan, in their order. Those of any property filter fit without allocation.
-type KeyValues<'a> = SmallVec<[Option<Value<'a>>; ENTRIES_MAX]>;
+type KeyValues<'a> = SmallVec<Option<Value<'a>>, ENTRIES_MAX>;
 
 /// The parts of a message that a filter needs.
 #[derive(Clone, Debug, Default)]
@@ -154,7 +154,7 @@ impl Header {
 }
 
 fn read_values<'a>(keys: &[Box<[u8]>], map: Items<'a>) -> Result<KeyValues<'a>, DecodeError> {
-    let mut values: KeyValues<'a> = smallvec![None; keys.len()];
+    let mut values: KeyValues<'a> = std::iter::repeat_n(None, keys.len()).collect();
     for entry in map.entries() {
         if let (Value::String(key) | Value::Symbol(key), value) = entry?
             && let Some(index) = index_of(keys, key)

@@ -50,7 +50,3 @@ fn refused(why: impl Into<String>) -> Error {
 fn now_s() -> u64 {
     jsonwebtoken::get_current_timestamp()
 }
-
-/// The earlier name of [`SuspectLogins`].
-#[deprecated(note = "use `SuspectLogins`")]
-pub type Doubts = SuspectLogins;

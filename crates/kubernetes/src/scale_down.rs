@@ -107,11 +107,7 @@ impl ScaleDown {
 
 /// Fails if forgetting a node would lose the messages of queues with one replica.
 fn check_forgettable(client: &Client, node: &str) -> anyhow::Result<()> {
-    let shards = match client.get("cluster/shards") {
-        // Older versions have no such queues.
-        Err(ctl::Error::NotFound(_)) => return Ok(()),
-        answer => answer?,
-    };
+    let shards = client.get("cluster/shards")?;
     anyhow::ensure!(
         !has_only_replica(&shards, node),
         "it is down and has the only replica of some queues; start it, or discard their messages with `quorate ctl cluster forget`"

@@ -5,7 +5,6 @@
 //! are never exported. A definition without a start record does not run.
 
 use broker_core::{AdminError, Broker};
-use capabilities::Capability;
 use metadata::{Command, DeleteParameter, Machine, PutGlobalParameter, PutParameter, Reply};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -138,12 +137,11 @@ impl Definition {
     /// Has its links run with the rights of this owner, for as long as it has this value.
     ///
     /// # Errors
-    /// When the cluster does not use data format 3 yet, or no majority answers.
+    /// When no majority answers.
     pub async fn start(&self, broker: &Broker, value: &str, owner: Owner) -> Result<(), AdminError> {
         if self.component == Component::UpstreamSet {
             return Ok(());
         }
-        broker.require(Capability::Links)?;
         let earlier = self.read::<Start>(&broker.read_metadata(), START);
         let incarnation = earlier.map_or_else(rand::random, |earlier| earlier.incarnation);
         self.write(broker, START, &Start { owner, is_stopped: false, incarnation, value_sha256: sha256(value) }).await

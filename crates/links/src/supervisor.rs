@@ -5,7 +5,6 @@
 
 mod claims;
 mod peers;
-mod released;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

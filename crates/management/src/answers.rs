@@ -3,7 +3,6 @@
 pub(crate) mod events;
 pub(crate) mod logins;
 pub(crate) mod progress;
-pub(crate) mod released;
 pub(crate) mod stored;
 
 use std::sync::Arc;
@@ -19,14 +18,10 @@ use tokio::task::spawn_blocking;
 use types::ShortStr;
 
 use crate::{
-    clients::{
-        add_tls, clients,
-        share::{self, Host},
-    },
+    clients::share::{self, Host},
     definitions::turn::ImportProgress,
-    peers::requests::{clients_of, clients_question, logins_of},
+    peers::requests::{clients_question, logins_of},
     statistics::Statistics,
-    view::ClientsOf,
 };
 
 /// Answers the requests of other nodes for this one.
@@ -55,7 +50,6 @@ impl PeerRequestHandler {
         let PeerRequestHandler { name, broker, turn, statistics } = self;
         let node = broker.config().node.0;
         let answer: Value = match request {
-            ManagementRequest::AllClients(kind) => all_clients(&name, &broker, clients_of(kind)?).await.into(),
             ManagementRequest::Clients(request) => {
                 let question = clients_question(request)?;
                 let answer = move || {
@@ -89,17 +83,4 @@ impl PeerRequestHandler {
         };
         Some(answer.to_string().into())
     }
-}
-
-async fn all_clients(name: &str, broker: &Broker, what: ClientsOf) -> Vec<Value> {
-    let connections = broker.list_connections().await;
-    let mut clients = clients(what, name, &connections);
-    if what == ClientsOf::Connections {
-        for (client, connection) in clients.iter_mut().zip(&connections) {
-            if let Some(secured) = broker.secured(connection.serial) {
-                add_tls(client, &secured);
-            }
-        }
-    }
-    clients
 }

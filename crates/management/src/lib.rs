@@ -52,12 +52,9 @@ use serde_json::Value;
 use types::FieldTable;
 
 pub use answers::PeerRequestHandler;
-#[expect(deprecated, reason = "released paths")]
-pub use answers::released::{Answers, Informed};
 pub use api::{backup::RESTORE_MESSAGES_MAX, messages::AWAITS_REPLICAS};
 pub use app::SecureListener;
 pub use body_limits::RESTORE_BYTES_MAX;
-pub use clients::clients;
 pub use definitions::{
     HASH as DEFINITIONS_HASH,
     file::{Definitions, DefinitionsError, DefinitionsFile},
@@ -68,26 +65,19 @@ pub use definitions::{
 pub use last_backup::forget_follower;
 pub use login_methods::LoginMethods;
 pub use metrics_exporter_prometheus::PrometheusHandle;
-pub use node::{Node, Process, combined::View};
+pub use node::{Node, Process};
 pub use peers::login_cache::follow_login_caches;
 pub use prometheus::{InstallError, install_recorder, tables::all as scraped_metrics};
 pub use replication::{Amount, CriticalGroup, LogFigures, ResourceLimits};
 pub use route_table::{Access, Route};
-pub use server::{Error, PrefixError, Server, serve};
+pub use server::{Error, PrefixError, Server};
 pub use statistics::Statistics;
 pub use view::{
     AlarmView, BoxFuture, ClientsOf, ClusterOrder, ClusterView, Control, EventsQuestion, GroupView, Health,
     LocalProcess, LocalReplicas, LoginsOf, LostMajorityView, NodeAccess, NodeView, OrderError, Peers, ProcessView,
     ProductView, QueueView, ReplicaView, StatisticsQuestion, StoredQuestion, Topology, Trouble,
-    question::{ClientSelection, ClientsAnswer, ClientsQuestion},
+    question::{ClientSelection, ClientsQuestion},
 };
-
-/// The earlier name of [`ClientSelection`].
-#[deprecated(note = "use `ClientSelection`")]
-pub type Wanted = ClientSelection;
-/// The earlier name of [`ImportProgress`].
-#[deprecated(note = "use `ImportProgress`")]
-pub type Turn = ImportProgress;
 
 /// Returns all routes that a node serves over HTTP once it is up, in the order of the reference.
 pub fn routes() -> Vec<Route> {

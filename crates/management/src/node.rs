@@ -1,6 +1,5 @@
 //! The running node, as the HTTP server sees it.
 
-pub(crate) mod combined;
 pub(crate) mod document;
 mod drained;
 
@@ -29,8 +28,7 @@ use crate::{
     view::{
         AlarmView, BoxFuture, ClusterOrder, ClusterView, Control, EventsQuestion, GroupView, Health, LocalProcess,
         LocalReplicas, LoginsOf, LostMajorityView, NodeView, OrderError, Peers, ProcessView, ProductView, QueueView,
-        ReplicaView, StatisticsQuestion, StoredQuestion, Topology, Trouble,
-        question::{ClientsAnswer, ClientsQuestion},
+        ReplicaView, StatisticsQuestion, StoredQuestion, Topology, Trouble, question::ClientsQuestion,
     },
 };
 
@@ -103,7 +101,10 @@ impl Node {
     /// Returns the members that are down because a handshake fails, each with the reason.
     fn refusals(&self) -> impl Iterator<Item = (String, String)> {
         let away = self.replication.cluster_status().nodes.into_iter().filter(|node| !node.live);
-        away.filter_map(|node| Some((node.name, self.replication.refusal(&node.address)?)))
+        away.filter_map(|node| {
+            let too_old = self.replication.too_old(node.node).map(str::to_owned);
+            Some((node.name, too_old.or_else(|| self.replication.refusal(&node.address))?))
+        })
     }
 
     /// Without whom some groups have no leader.
@@ -115,6 +116,10 @@ impl Node {
 }
 
 impl Health for Node {
+    fn unserved_format(&self) -> Option<String> {
+        self.replication.unserved_format()
+    }
+
     fn outdated(&self) -> Option<String> {
         let is_alone = || self.replication.leader(GroupId::META).is_none() && !self.replication.has_caught_up();
         self.process.outdated.clone().filter(|_| is_alone())
@@ -139,6 +144,7 @@ impl Health for Node {
             reasons.push(lost.to_string());
         }
         reasons.extend(self.outdated());
+        reasons.extend(self.unserved_format());
         let behind: Vec<String> = self.replication.left_behind_in().iter().map(GroupId::to_string).collect();
         if !behind.is_empty() {
             reasons
@@ -341,7 +347,7 @@ impl Peers for Node {
         Box::pin(async move { peers::events(&peers, question).await })
     }
 
-    fn ask_clients(&self, node: Option<u64>, question: ClientsQuestion) -> BoxFuture<Vec<(u64, ClientsAnswer)>> {
+    fn ask_clients(&self, node: Option<u64>, question: ClientsQuestion) -> BoxFuture<Vec<(u64, bytes::Bytes)>> {
         let peers = self.replication.clone();
         Box::pin(async move { peers::clients::ask(&peers, node, question).await })
     }

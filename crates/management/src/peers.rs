@@ -9,7 +9,6 @@ pub(crate) mod stage;
 use std::time::Duration;
 
 use api_documents::QueueProgress;
-use capabilities::Capability;
 use replication::{
     AskError, PeerAsk, Replication,
     requests::{LoginCounts, ManagementRequest, Nothing, ProgressRequest},
@@ -26,27 +25,24 @@ const STAGE_LIMIT: Duration = Duration::from_secs(1);
 /// How long another node may take to tell what its clients do. The next count is due soon after.
 const STATISTICS_LIMIT: Duration = Duration::from_secs(3);
 
-/// Asks the other nodes that understand it what their clients do.
+/// Asks the other nodes what their clients do.
 pub(crate) async fn statistics(peers: &Replication, question: StatisticsQuestion) -> Vec<(u64, Value)> {
-    ask_new(peers, ManagementRequest::Statistics(question.into())).await
+    ask_others(peers, ManagementRequest::Statistics(question.into())).await
 }
 
-/// Asks the other nodes that understand it what has happened there.
+/// Asks the other nodes what has happened there.
 pub(crate) async fn events(peers: &Replication, question: EventsQuestion) -> Vec<(u64, Value)> {
-    ask_new(peers, ManagementRequest::Events(question.into())).await
+    ask_others(peers, ManagementRequest::Events(question.into())).await
 }
 
 /// Asks the other nodes for the hashes of their stored messages.
 pub(crate) async fn stored(peers: &Replication, question: StoredQuestion) -> Vec<(u64, Value)> {
-    ask_new(peers, ManagementRequest::Stored(question.into())).await
+    ask_others(peers, ManagementRequest::Stored(question.into())).await
 }
 
-/// Asks the other nodes a question that older versions do not know.
-async fn ask_new(peers: &Replication, request: ManagementRequest) -> Vec<(u64, Value)> {
-    let here = peers.node();
-    let others =
-        peers.nodes().into_iter().filter(|node| *node != here && peers.peer_has(*node, Capability::NodeStatistics));
-    let asked = others.map(|node| {
+/// Returns the answers of the other nodes that give one.
+async fn ask_others(peers: &Replication, request: ManagementRequest) -> Vec<(u64, Value)> {
+    let asked = clients::others(peers).map(|node| {
         let answer = peers.request(node, request.clone().into(), STATISTICS_LIMIT);
         async move {
             let answer = answer.await.ok()?;
@@ -65,7 +61,7 @@ pub(crate) async fn logins(peers: &Replication, node: NodeId, what: LoginsOf) ->
     serde_json::from_slice(&answer).ok()
 }
 
-/// Asks a node why the messages of a queue wait. `None` when it does not answer, has no replica, or runs an older version.
+/// Asks a node why the messages of a queue wait. `None` when it does not answer, or has no replica.
 pub(crate) async fn progress(peers: &Replication, node: NodeId, request: ProgressRequest) -> Option<QueueProgress> {
     let answer = peers.request(node, ManagementRequest::Progress(request).into(), STATISTICS_LIMIT).await.ok()?;
     serde_json::from_slice(&answer).ok()

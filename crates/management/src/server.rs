@@ -15,7 +15,6 @@ use crate::{
     budgets::Budgets,
     listener::{BoundedListener, Peer},
     login_methods::LoginMethods,
-    node::combined::{Adapter, View},
     routes,
     starting::{self, Entrance},
     statistics::{SampledNode, Statistics},
@@ -150,7 +149,7 @@ impl Server {
     /// Serves all routes from now on. A client that sends `token` as bearer token has administrator rights; the token
     /// is for those who can read the node's data directory. A second call changes nothing. The tasks of the
     /// caller's runtime are reported as the node's.
-    pub fn open_node(&self, view: Arc<dyn NodeAccess>, broker: Arc<Broker>, token: String) {
+    pub fn open(&self, view: Arc<dyn NodeAccess>, broker: Arc<Broker>, token: String) {
         telemetry::task::spawn(TaskKind::Background, "end of a drain", view.end_drain());
         let app = self.app(view, broker, token);
         let sampled = SampledNode {
@@ -161,11 +160,6 @@ impl Server {
         };
         telemetry::task::spawn(TaskKind::Background, "statistics", Arc::clone(&self.statistics).run(sampled));
         self.entrance.open(routes::router(app));
-    }
-
-    /// As [`Server::open_node`], for a [`View`].
-    pub fn open(&self, view: Arc<dyn View>, broker: Arc<Broker>, token: String) {
-        self.open_node(Arc::new(Adapter(view)), broker, token);
     }
 
     /// Returns what the handlers have access to.
@@ -238,23 +232,6 @@ impl Server {
             never = keep_up(self.prometheus) => match never {},
         }
     }
-}
-
-/// Serves all routes from the start: runs a [`Server`] that is already open.
-///
-/// # Errors
-/// When the listener fails for good.
-pub async fn serve(
-    listener: TcpListener,
-    view: Arc<dyn View>,
-    broker: Arc<Broker>,
-    token: String,
-    prometheus: PrometheusHandle,
-    shutdown: CancellationToken,
-) -> Result<(), Error> {
-    let server = Server::new(prometheus, Server::CONNECTIONS_MAX);
-    server.open(view, broker, token);
-    server.run(listener, shutdown).await
 }
 
 async fn keep_up(prometheus: PrometheusHandle) -> Infallible {

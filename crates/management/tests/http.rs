@@ -20,6 +20,8 @@ mod messages;
 mod moves;
 #[path = "http/names.rs"]
 mod names;
+#[path = "http/node.rs"]
+mod node;
 #[path = "http/page.rs"]
 mod page;
 #[path = "http/metrics.rs"]
@@ -38,13 +40,8 @@ mod stuck;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use broker_core::Broker;
-use management::{
-    AlarmView, BoxFuture, ClientsAnswer, ClientsOf, ClientsQuestion, ClusterOrder, ClusterView, CriticalGroup,
-    GroupView, LostMajorityView, NodeView, OrderError, ProcessView, ProductView, QueueView, ReplicaView,
-    ResourceLimits, View,
-};
+use management::{AlarmView, GroupView, LostMajorityView, NodeView};
 use metrics_exporter_prometheus::PrometheusBuilder;
-use queue::QueueStats;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -52,146 +49,9 @@ use tokio::{
     sync::oneshot,
 };
 use tokio_util::sync::CancellationToken;
-use types::{GroupId, NodeId, QueueId};
+use types::{GroupId, NodeId};
 
-#[derive(Default)]
-struct Fake {
-    reasons: Vec<String>,
-    lost_majority: Option<LostMajorityView>,
-    alarms: Vec<AlarmView>,
-    stuck: Vec<replication::StuckReplicas>,
-    /// Other nodes than the one that answers.
-    others: Vec<NodeView>,
-    /// Other groups than the metadata group.
-    shards: Vec<GroupView>,
-    critical: Vec<CriticalGroup>,
-    zones: BTreeMap<u64, String>,
-    listeners: Vec<(&'static str, SocketAddr)>,
-    other_amqp_protocols: Vec<&'static str>,
-    /// Nodes that have clients, too.
-    neighbours: Arc<Vec<clients::Neighbour>>,
-}
-
-impl View for Fake {
-    fn readiness(&self) -> Result<(), Vec<String>> {
-        if self.reasons.is_empty() { Ok(()) } else { Err(self.reasons.clone()) }
-    }
-
-    fn queue(&self, vhost: &str, name: &str) -> Option<QueueView> {
-        let members = vec!["node1".into(), "node2".into(), "node3".into()];
-        let known = vhost == "/" && name == "a/b c";
-        known.then(|| QueueView {
-            name: name.into(),
-            vhost: vhost.into(),
-            group: 4,
-            leader: Some("node2".into()),
-            members,
-        })
-    }
-
-    fn cluster(&self) -> ClusterView {
-        let own = NodeView {
-            id: 1,
-            name: "node1".into(),
-            address: "127.0.0.1:25672".into(),
-            live: true,
-            state: "up",
-            replicas: 1,
-            leads: vec![0],
-        };
-        let meta = GroupView { id: 0, leader: None, members: vec!["node1".into()], wanted: vec!["node1".into()] };
-        ClusterView {
-            node: "node1".into(),
-            nodes: [vec![own], self.others.clone()].concat(),
-            groups: [vec![meta], self.shards.clone()].concat(),
-            waiting: Some("node2 joins".into()),
-        }
-    }
-
-    fn zones(&self) -> BTreeMap<u64, String> {
-        self.zones.clone()
-    }
-
-    fn lost_majority(&self) -> Option<LostMajorityView> {
-        self.lost_majority.clone()
-    }
-
-    fn replicas(&self) -> BoxFuture<Vec<ReplicaView>> {
-        Box::pin(async { vec![ReplicaView { group: 4, applied: 17, digest: "00000000000000ab".to_owned() }] })
-    }
-
-    fn order(&self, order: ClusterOrder) -> BoxFuture<Result<String, OrderError>> {
-        Box::pin(async move {
-            match order {
-                ClusterOrder::Drain { node } if node == "node1" => Ok("drained".to_owned()),
-                ClusterOrder::Decommission { node, force: false } if node == "node1" => {
-                    Err(OrderError::Refused("too few".to_owned()))
-                }
-                ClusterOrder::Decommission { node, force: true } if node == "node1" => Ok("it leaves".to_owned()),
-                ClusterOrder::TransferLeader { group: GroupId(3), node } if node == "node1" => {
-                    Ok("it leads".to_owned())
-                }
-                ClusterOrder::Rebalance => Err(OrderError::Unavailable("no majority".to_owned())),
-                _ => Err(OrderError::NoSuchNode),
-            }
-        })
-    }
-
-    fn queue_stats(&self, _: GroupId, _: QueueId) -> Option<QueueStats> {
-        None
-    }
-
-    fn product(&self) -> ProductView {
-        ProductView::default()
-    }
-
-    fn process(&self) -> ProcessView {
-        let other_amqp_protocols = self.other_amqp_protocols.clone();
-        ProcessView { listeners: self.listeners.clone(), other_amqp_protocols, ..ProcessView::default() }
-    }
-
-    fn standing_alarms(&self) -> Vec<AlarmView> {
-        self.alarms.clone()
-    }
-
-    fn stuck_replicas(&self) -> Vec<replication::StuckReplicas> {
-        self.stuck.clone()
-    }
-
-    fn critical_groups(&self) -> BoxFuture<Vec<CriticalGroup>> {
-        let critical = self.critical.clone();
-        Box::pin(async move { critical })
-    }
-
-    fn set_resource_limits(&self, _: ResourceLimits) {}
-
-    fn alarms(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn ask_clients(&self, node: Option<u64>, question: ClientsQuestion) -> BoxFuture<Vec<(u64, ClientsAnswer)>> {
-        let neighbours = Arc::clone(&self.neighbours);
-        Box::pin(async move {
-            let mut answers = Vec::new();
-            for (id, neighbour) in (2..).zip(&*neighbours).filter(|(id, _)| node.is_none_or(|node| node == *id)) {
-                answers.push((id, neighbour.answer(question.clone()).await));
-            }
-            answers
-        })
-    }
-
-    fn clients(&self, _: ClientsOf) -> BoxFuture<Vec<Value>> {
-        Box::pin(async { Vec::new() })
-    }
-
-    fn close_connection(&self, _: &str, _: &str) -> BoxFuture<bool> {
-        Box::pin(async { false })
-    }
-
-    fn refresh_metrics(&self) {
-        metrics::gauge!("refreshed").set(1.0);
-    }
-}
+use self::node::Fake;
 
 struct Server {
     address: SocketAddr,
@@ -226,7 +86,9 @@ async fn serve(view: Fake, broker: Arc<Broker>) -> Server {
     let (end, ended) = oneshot::channel();
     let token = shutdown.clone();
     telemetry::spawn(telemetry::TaskKind::Background, "http", async move {
-        let served = management::serve(listener, view, broker, "secret".to_owned(), prometheus, token).await;
+        let server = management::Server::new(prometheus, management::Server::CONNECTIONS_MAX);
+        server.open(view, broker, "secret".to_owned());
+        let served = server.run(listener, token).await;
         end.send(served.is_ok()).unwrap();
     });
     Server { address, shutdown, ended }
@@ -436,16 +298,11 @@ async fn a_scrape_shows_refreshed_gauges_and_the_count_of_requests() {
     let address = listener.local_addr().unwrap();
     let shutdown = CancellationToken::new();
     let (end, ended) = oneshot::channel();
-    let serving = management::serve(
-        listener,
-        Arc::new(Fake::default()),
-        broker(),
-        "secret".to_owned(),
-        prometheus,
-        shutdown.clone(),
-    );
+    let server = management::Server::new(prometheus, management::Server::CONNECTIONS_MAX);
+    server.open(Arc::new(Fake::default()), broker(), "secret".to_owned());
+    let token = shutdown.clone();
     telemetry::spawn(telemetry::TaskKind::Background, "http", async move {
-        end.send(serving.await.is_ok()).unwrap();
+        end.send(server.run(listener, token).await.is_ok()).unwrap();
     });
     let server = Server { address, shutdown, ended };
 

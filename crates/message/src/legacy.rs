@@ -1,14 +1,12 @@
 //! The records of stream clients in data format 2, which has no format byte.
 //!
 //! Such a record names its format by a reserved exchange name, to which no client can publish. Its filter value is a
-//! header in properties of AMQP 0-9-1. These records are read for ever, and written until the cluster has adopted data
-//! format 3.
+//! header in properties of AMQP 0-9-1. These records are never rewritten, so they are read for ever.
 
-use amqp_codec::{BasicProperties, properties::NO_PROPERTIES};
 use bytes::Bytes;
-use types::{FieldTable, FieldValue, ShortStr};
+use types::ShortStr;
 
-use crate::{FILTER_HEADER, Format, Stored};
+use crate::{Format, Stored};
 
 const AMQP10: &[u8] = b"amq.1";
 const COMPRESSED_SUB_ENTRY: &[u8] = b"amq.z";
@@ -29,23 +27,6 @@ pub(crate) fn upgrade(stored: &mut Stored) {
         stored.filter = stored.view().filter_header().unwrap_or_default();
         (stored.format, stored.message.exchange, stored.message.properties) = (format, ShortStr::EMPTY, Bytes::new());
     }
-}
-
-/// Returns the exchange name that stands for a format.
-pub(crate) fn exchange(format: Format) -> &'static [u8] {
-    match format {
-        Format::Amqp091 | Format::Mqtt => b"",
-        Format::Amqp10 => AMQP10,
-        Format::CompressedSubEntry => COMPRESSED_SUB_ENTRY,
-        Format::Placeholder => PLACEHOLDER,
-    }
-}
-
-/// Returns the properties that stand for a filter value.
-pub(crate) fn properties(filter: Option<&Bytes>) -> Bytes {
-    let Some(filter) = filter else { return Bytes::from_static(NO_PROPERTIES) };
-    let headers = FieldTable(vec![(ShortStr::from_static(FILTER_HEADER), FieldValue::LongStr(filter.clone()))]);
-    BasicProperties { headers: Some(headers), ..BasicProperties::default() }.to_bytes()
 }
 
 #[inline]

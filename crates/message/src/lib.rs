@@ -43,5 +43,5 @@ pub use expiration::InvalidExpiration;
 pub use format::Format;
 pub use options::{InvalidOptions, Options};
 pub use stored::{FILTER_HEADER, Stored};
-pub use stream_records::{Layout, StreamRecords};
+pub use stream_records::StreamRecords;
 pub use view::View;

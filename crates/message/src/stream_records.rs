@@ -3,34 +3,18 @@
 use bytes::Bytes;
 use types::{BlobBuilder, RecordParts};
 
-use crate::{Format, legacy};
-
-/// The way in which a record names its format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Layout {
-    /// By a reserved exchange name, as in data format 2. Nodes of that format cannot read anything else.
-    ReservedExchange,
-    /// By a format byte, as in data format 3.
-    FormatByte,
-}
+use crate::Format;
 
 /// The writer of the records of one entry, whose messages share a filter value.
 #[derive(Debug)]
 pub struct StreamRecords<'a> {
-    layout: Layout,
     filter: Option<&'a [u8]>,
-    properties: Bytes,
 }
 
 impl<'a> StreamRecords<'a> {
     /// Returns a writer for messages with this filter value, which has less than 64 KiB.
-    pub fn new(layout: Layout, filter: Option<&'a Bytes>) -> Self {
-        match layout {
-            Layout::ReservedExchange => StreamRecords { layout, filter: None, properties: legacy::properties(filter) },
-            Layout::FormatByte => {
-                StreamRecords { layout, filter: filter.map(|filter| &filter[..]), properties: Bytes::new() }
-            }
-        }
+    pub fn new(filter: Option<&'a Bytes>) -> Self {
+        StreamRecords { filter: filter.map(|filter| &filter[..]) }
     }
 
     /// Adds the record of a message. A consumer of the stream protocol gets exactly these bytes.
@@ -40,7 +24,7 @@ impl<'a> StreamRecords<'a> {
 
     /// Adds the `count` records of a compressed sub-entry with `count` messages: placeholders, then the sub-entry.
     pub fn push_compressed(&self, blob: &mut BlobBuilder, sub_entry: &Bytes, count: u16, stamp: &[u8]) {
-        let unfiltered = StreamRecords::new(self.layout, None);
+        let unfiltered = StreamRecords::new(None);
         for _ in 1..count {
             unfiltered.push(blob, Format::Placeholder, &[], &[]);
         }
@@ -48,16 +32,8 @@ impl<'a> StreamRecords<'a> {
     }
 
     fn push(&self, blob: &mut BlobBuilder, format: Format, body: &[Bytes], stamp: &[u8]) {
-        let parts = RecordParts { exchange: &[], routing_key: &[], properties: &self.properties, body };
-        match self.layout {
-            Layout::ReservedExchange => {
-                blob.push_stamped(&RecordParts { exchange: legacy::exchange(format), ..parts }, stamp, false);
-            }
-            Layout::FormatByte => {
-                let mut meta = format.meta(stamp);
-                meta.filter = self.filter;
-                blob.push_with_meta(&parts, &meta);
-            }
-        }
+        let mut meta = format.meta(stamp);
+        meta.filter = self.filter;
+        blob.push_with_meta(&RecordParts { exchange: &[], routing_key: &[], properties: &[], body }, &meta);
     }
 }

@@ -46,8 +46,8 @@ pub struct QueueSettings {
     pub max_priority: Option<u8>,
     /// Set if `max_priority` comes from a policy, and so may change while messages wait.
     pub is_priority_by_policy: bool,
-    /// Set for a classic queue with the policy key [`RABBITMQ_CLASSIC`].
-    pub is_rabbitmq_classic: bool,
+    /// Set for a classic queue that adds no `x-delivery-count`, like RabbitMQ's. Some clients refuse a header that is a number.
+    pub hides_delivery_count: bool,
     /// Whether only one consumer at a time gets messages.
     pub single_active_consumer: bool,
     /// Most deliveries of a message that may fail. `None`: no limit. Queues that were declared `quorum` have 20 unless
@@ -57,11 +57,11 @@ pub struct QueueSettings {
     pub is_default_delivery_limit: bool,
     /// How long returned messages wait before they are delivered again; `None`: not at all.
     pub delayed_retry: Option<DelayedRetry>,
-    /// How duplicates are recognised. It takes effect with data format 4.
+    /// How duplicates are recognised.
     pub deduplication: Option<Deduplication>,
-    /// Its message groups. They take effect with data format 4.
+    /// Its message groups.
     pub groups: Option<MessageGroups>,
-    /// Set if an MQTT session drops messages at QoS 0 while it is offline. It takes effect with data format 4.
+    /// Set if an MQTT session drops messages at QoS 0 while it is offline.
     pub drops_qos0_offline: bool,
     /// How long a consumer may hold a message. Unit: milliseconds. `None`: this queue sets no limit (0 is taken as
     /// `None`).

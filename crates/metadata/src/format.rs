@@ -1,12 +1,20 @@
-//! The cluster's data format, the hold of its next upgrade, and the capabilities that commands need (ADR 0012).
+//! The cluster's data format, and the hold of its next upgrade (ADR 0012).
 
-use capabilities::{Capability, DataFormat, Level, Missing};
+use capabilities::{Capability, DataFormat, Feature, Level, Missing};
 
 use crate::{
-    Change, ClusterCommand, ClusterRefusal, Command, Machine, Quota, SetUserLimit, SetVhostLimit, UserLimit,
-    VhostLimit,
-    effective::{deduplication, groups},
+    Change, ClusterCommand, ClusterRefusal, Command, Machine, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit,
 };
+
+capabilities::rules! {
+    /// What formats before the previous one lack. A log is replayed by the rules of its time, which decide what exists.
+    pub(crate) enum Rule {
+        /// Allows the exchanges of federation.
+        Links = V3,
+        /// Allows streams without a signing key, and stores them with their own type.
+        StreamMachine = V3,
+    }
+}
 
 impl Command {
     /// Returns the command that switches the cluster to a data format. All members must read that format.
@@ -22,24 +30,6 @@ impl Command {
             _ => None,
         }
     }
-
-    /// Returns the capabilities that the cluster must have before an operator's command is proposed.
-    pub fn capabilities(&self) -> Vec<Capability> {
-        let has_key = |key: &str| matches!(self, Command::PutPolicy(policy) if policy.definition.get(key).is_some());
-        let is_set = |setting: deduplication::Setting| setting.keys().iter().any(|key| has_key(key));
-        let uses = [
-            (Capability::Quotas, self.quota().is_some()),
-            (Capability::PausedQueues, matches!(self, Command::PauseQueue { .. })),
-            (Capability::QueueTypeChange, matches!(self, Command::SetQueueType(_))),
-            (Capability::PriorityPolicy, has_key("max-priority")),
-            (Capability::ClassicPolicy, has_key(crate::RABBITMQ_CLASSIC)),
-            (Capability::MessageGroups, groups::SETTINGS.into_iter().any(is_set)),
-            (Capability::Deduplication, deduplication::SETTINGS.into_iter().any(is_set)),
-            (Capability::LookAround, self.has_look_around()),
-            (Capability::Argon2id, self.has_argon2id()),
-        ];
-        uses.into_iter().filter(|(_, is_used)| *is_used).map(|(capability, _)| capability).collect()
-    }
 }
 
 impl Machine {
@@ -53,20 +43,22 @@ impl Machine {
 
     /// Returns the cluster's data format. All members read it.
     pub fn data_format(&self) -> DataFormat {
-        if self.level.has(Capability::Senders) {
-            self.level.format()
-        } else if self.uses_senders() {
-            Capability::Senders.format()
-        } else {
-            DataFormat::default()
+        // No command switches to format 2: it begins with the first signing key or policy for senders.
+        match self.level.format() {
+            DataFormat::V1 if self.uses_senders() => DataFormat::V2,
+            format => format,
         }
     }
 
-    /// Returns whether the cluster's data format has a capability.
+    /// Returns whether the cluster's data format has a feature.
     #[inline]
-    pub fn has(&self, capability: Capability) -> bool {
-        // No command switches to format 2, and it takes a search to find out. Callers on the path of a message ask for later ones.
-        self.level.has(capability) || (DataFormat::V2.has(capability) && self.uses_senders())
+    pub fn has(&self, feature: impl Feature) -> bool {
+        self.level.includes(feature.format().level())
+    }
+
+    /// Returns the level to which the cluster has switched. A node below it may not understand this metadata.
+    pub fn level_in_use(&self) -> Level {
+        self.level
     }
 
     /// Checks that the cluster's data format has a capability.
@@ -75,25 +67,6 @@ impl Machine {
     /// When it has not.
     pub fn require(&self, capability: Capability) -> Result<(), Missing> {
         if self.has(capability) { Ok(()) } else { Err(capability.into()) }
-    }
-
-    /// Returns the lowest level of a node that understands all of this metadata.
-    pub fn level_in_use(&self) -> Level {
-        if self.level != Level::default() {
-            return self.level;
-        }
-        let newest = if self.uses_senders() {
-            Capability::Senders
-        } else if !self.zones.is_empty() {
-            Capability::Zones
-        } else if self.has_argon2id() {
-            Capability::Argon2id
-        } else if self.has_look_around() {
-            Capability::LookAround
-        } else {
-            Capability::MembershipChanges
-        };
-        newest.requirement().level()
     }
 
     /// Returns whether [`ClusterCommand::HoldUpgrade`] keeps the cluster at its data format.
@@ -150,18 +123,5 @@ mod tests {
         apply(&mut machine, ClusterCommand::HoldUpgrade(false));
         assert_eq!(machine.digest(), unheld);
         assert_eq!(apply(&mut machine, next), Reply::Done(Change::Updated));
-    }
-
-    #[test]
-    fn a_switch_brings_the_capabilities_of_its_format_and_no_later_ones() {
-        let mut machine = Machine::default();
-        assert_eq!(machine.data_format(), DataFormat::V1);
-        for (format, ..) in DataFormat::flags() {
-            machine.apply(&Command::adopt(format), Timestamp(1));
-            assert_eq!(machine.data_format(), format);
-            for capability in Capability::ALL {
-                assert_eq!(machine.require(*capability).is_ok(), format.has(*capability), "{capability:?}");
-            }
-        }
     }
 }

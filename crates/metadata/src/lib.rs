@@ -10,7 +10,6 @@
 //! Start at [`Command`] (what may change), [`Machine::apply`] (which applies a command; one file per command in
 //! `commands/`), [`Event`] (what did change) and [`Refusal::reply_code`] (what a client is told).
 
-mod argon2id;
 mod arguments;
 mod binding;
 mod canonical;
@@ -27,7 +26,6 @@ mod format;
 mod history;
 mod holding;
 mod limits;
-mod look_around;
 mod machine;
 mod moves;
 mod no_effect;
@@ -36,7 +34,6 @@ mod policy;
 mod queue;
 mod quota;
 mod refusal;
-mod released;
 mod reply;
 mod reply_text;
 pub mod senders;
@@ -77,8 +74,6 @@ pub use policy::{AppliedPolicies, ApplyTo, Policy, policy_keys};
 pub use queue::{ConnectionId, Home, Queue, QueueType, STATE_QUEUE};
 pub use quota::{Measure, Quota, Quotas, Tenant};
 pub use refusal::{BindingInvalid, ExchangeInvalid, Inequivalence, InvalidArg, LimitReached, Refusal, Resource, Shown};
-#[expect(deprecated, reason = "released paths")]
-pub use released::{FORMAT_4_LEVEL, STREAM_FORMAT_LEVEL};
 pub use reply::{Change, Reply};
 pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, StreamSettings, interval_ms};
 pub use user::{HashAlgorithm, PasswordHash, Permissions, TopicPermissions, User};

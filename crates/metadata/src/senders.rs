@@ -60,7 +60,7 @@ impl Machine {
     }
 
     /// Returns whether the cluster has anything that a version without senders cannot read.
-    pub fn uses_senders(&self) -> bool {
+    pub(crate) fn uses_senders(&self) -> bool {
         self.signing_keys().next().is_some() || self.has_policy_with(VIEW) || self.has_policy_with(REQUIRED)
     }
 }

@@ -2,14 +2,9 @@
 
 pub(crate) mod legacy;
 
-use capabilities::Capability;
 use types::{FieldTable, FieldValue};
 
-use crate::{
-    Command, DeclareQueue, InvalidArg, Machine, Queue, QueueType, Refusal, Resource,
-    commands::declare_queue::{self, Action},
-    policy::Subject,
-};
+use crate::{DeclareQueue, InvalidArg, Machine, Queue, QueueType, Refusal, Resource, format::Rule, policy::Subject};
 
 /// The arguments that only streams have. A redeclare must repeat them, beside those of queues.
 pub const ARGUMENTS: [&str; 3] = ["x-max-age", "x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes"];
@@ -69,13 +64,6 @@ impl Queue {
     }
 }
 
-impl Command {
-    /// Returns whether the command declares a stream.
-    pub fn declares_stream(&self) -> bool {
-        matches!(self, Command::DeclareQueue(declare) if is_asked(&declare.arguments))
-    }
-}
-
 impl Machine {
     /// Returns the limits of a stream of this machine; `None` for a queue.
     pub fn effective_stream(&self, queue: &Queue) -> Option<StreamSettings> {
@@ -92,15 +80,9 @@ impl Machine {
         })
     }
 
-    /// Returns whether the command would create a stream if the cluster took streams.
-    pub fn would_create_stream(&self, command: &Command) -> bool {
-        let Command::DeclareQueue(declare) = command else { return false };
-        matches!(declare_queue::check(self, declare, true), Ok(Action::Create(_, QueueType::Stream)))
-    }
-
     /// Returns whether a stream can be declared. Earlier in the log streams were refused, and are so when it is replayed.
-    pub fn takes_streams(&self) -> bool {
-        self.has(Capability::StreamMachine) || legacy::has_streams(self)
+    pub(crate) fn takes_streams(&self) -> bool {
+        self.has(Rule::StreamMachine) || legacy::has_streams(self)
     }
 }
 

@@ -17,9 +17,7 @@ pub enum HashAlgorithm {
     Sha512,
     /// `rabbit_password_hashing_md5`, of users that were created before RabbitMQ 3.6.
     Md5,
-    /// `argon2id`. Older versions cannot read commands with such hashes: see [`Command::has_argon2id`].
-    ///
-    /// [`Command::has_argon2id`]: crate::Command::has_argon2id
+    /// `argon2id`.
     Argon2id,
 }
 

@@ -52,8 +52,7 @@ pub(crate) async fn run(
 ) {
     let vhost = ShortStr::truncated(&defaults.vhost);
     let user = ShortStr::truncated(&defaults.user);
-    // The password's hash has to be one that all founders can read.
-    replication.levels_known().await;
+    replication.format_served().await;
     loop {
         if replication.read().is_bootstrapped() {
             return;

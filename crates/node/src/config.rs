@@ -197,7 +197,7 @@ pub(crate) struct ClusterSection {
     pub rejoin: bool,
     /// Names a restore of all volumes. Empty: none.
     pub restored: String,
-    /// Keeps the data format, so that nodes can be downgraded.
+    /// Only known in order to be refused: if it were ignored, a cluster that it holds would switch for good.
     pub hold_upgrade: bool,
     /// Shard groups of a new cluster; zero chooses by the number of cores.
     pub shards: u32,
@@ -487,6 +487,11 @@ impl Config {
     fn check(&self) -> anyhow::Result<()> {
         self.check_tls()?;
         self.check_secret()?;
+        anyhow::ensure!(
+            !self.cluster.hold_upgrade,
+            "cluster.hold_upgrade no longer holds an upgrade: remove it. To keep a downgrade to 0.5.0 possible, first run `quorate ctl upgrade finish`, and then \
+             `quorate ctl upgrade hold` with 0.5.0 on all nodes"
+        );
         self.check_ports()?;
         self.check_stream()?;
         self.check_mqtt()?;

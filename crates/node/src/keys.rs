@@ -132,7 +132,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "cluster.hold_upgrade",
-        "Whether to keep nodes downgradable after an upgrade, without the features that older versions lack; one node holds the whole cluster",
+        "Must be false: a node with this setting of 0.5.0 does not start; use `quorate ctl upgrade hold`",
     ),
     key(
         "cluster.shards",

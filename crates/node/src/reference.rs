@@ -5,7 +5,7 @@ mod monitoring;
 
 use std::{env, fmt::Write as _, fs, path::Path};
 
-use capabilities::{Capability, Requirement};
+use capabilities::Capability;
 
 use crate::{config::Config, keys::KEYS, metrics};
 
@@ -102,15 +102,10 @@ fn the_page_of_the_http_api_is_what_the_code_says() {
 }
 
 #[test]
-fn the_page_of_versions_is_what_the_code_says() {
-    let rows = Capability::ALL.iter().filter_map(|capability| {
-        let needs = match capability.requirement() {
-            Requirement::Format(format) => format!("format {format}"),
-            Requirement::Level(level) => format!("level {}", level.number()),
-        };
-        Some(format!("| {} | {needs} | {} |", capability.subject(), capability.without()?))
-    });
-    check("versions.md", &table("| Capability | Needs | Until then |", rows));
+fn the_page_of_held_upgrades_is_what_the_code_says() {
+    let rows =
+        Capability::ALL.iter().map(|capability| format!("| {} | {} |", capability.subject(), capability.without()));
+    check("held-upgrades.md", &table("| Capability | Until then |", rows));
 }
 
 #[test]

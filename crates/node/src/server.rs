@@ -12,7 +12,7 @@ use std::{
 use anyhow::Context;
 use auth::{LoopbackUsers, Mechanism};
 use broker_core::Broker;
-use capabilities::{Capability, DataFormat};
+use capabilities::Capability;
 use links::Links;
 use management::{Definitions, ImportProgress, Node, PeerRequestHandler, Process, ProductView, Server, Statistics};
 use replication::{
@@ -120,7 +120,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     let is_serving = Arc::new(AtomicBool::new(false));
     let node = node_for_api(&config, (&store, &certificates, &replication), resources, process, &is_serving);
     let front = front.of_cluster(links.cluster_id()).with_links(&links).with_backups(&replication);
-    front.open_node(Arc::new(node), Arc::clone(&broker), admin_token);
+    front.open(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {
         catch_up(&replication, &broker, &statistics).await;
         become_ready(&config, &broker, &replication, definitions.map(|it| (it, &turn)), &root).await?;
@@ -197,7 +197,7 @@ async fn become_ready(
     import: Option<(Definitions, &Arc<ImportProgress>)>,
     root: &Shutdown,
 ) -> anyhow::Result<()> {
-    tokio::join!(upgrade::start(config, replication, root), Keeper::new(config, broker, replication).start(root));
+    tokio::join!(upgrade::start(replication, root), Keeper::new(config, broker, replication).start(root));
     management::follow_login_caches(Arc::clone(broker), replication.clone(), root.clone()).await;
     backup::replicas::await_second(replication).await;
     upgrade::keep_sessions(config, broker, replication, root);
@@ -294,7 +294,6 @@ fn recall(config: &mut Config) -> anyhow::Result<(Belonging, Certificates, Hints
     let hints = Hints { may_be_missed: belonging.may_be_missed(secret), ..Hints::default() }
         .founded(&belonging.founded(config))
         .zone(config.node.zone.trim())
-        .hold(upgrade::hold(config))
         .restored(&config.cluster.restored);
     // A node that is being upgraded agrees on one with the others.
     secret.filter(|secret| !secret.secrets.is_negotiable()).map(ClusterSecret::ensure).transpose()?;
@@ -303,8 +302,7 @@ fn recall(config: &mut Config) -> anyhow::Result<(Belonging, Certificates, Hints
 
 /// Closes the peer port if the store's format shows that an upgrade is finished, although the data directory has no note of it.
 fn close_if_switched(store: &RocksStore, certificates: &Certificates) -> anyhow::Result<()> {
-    let format = DataFormat::from_number(store.data_format());
-    let secret = certificates.secret.as_deref().filter(|_| format.is_some_and(|it| it.has(Capability::ClosedPeerPort)));
+    let secret = certificates.secret.as_deref().filter(|_| store.format().has(Capability::ClosedPeerPort));
     secret.map_or(Ok(()), ClusterSecret::close)
 }
 

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use broker_core::Broker;
 use capabilities::Capability;
-use replication::{Hold, Metadata, Replication};
+use replication::{Metadata, Replication};
 use telemetry::{Shutdown, task::TaskKind};
 use tokio::time::{Instant, sleep};
 
@@ -16,27 +16,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The time from the start for which the first interval applies.
 const START: Duration = Duration::from_secs(5);
 
-/// Returns how the settings hold an upgrade.
-pub(crate) fn hold(config: &Config) -> Hold {
-    if config.cluster.hold_upgrade {
-        Hold::Cluster
-    } else if !config.senders.record {
-        Hold::Node
-    } else {
-        Hold::None
-    }
-}
-
 /// Starts the task that switches the format. In a new cluster it waits for the switch, so that the first clients find all features.
-pub(crate) async fn start(config: &Config, replication: &Replication, root: &Shutdown) {
-    if hold(config) != Hold::None {
-        if !replication.upgrade_status().is_complete() {
-            tracing::warn!(
-                "cluster.hold_upgrade or senders.record holds the upgrade; `quorate ctl upgrade finish` finishes it"
-            );
-        }
-        return;
-    }
+pub(crate) async fn start(replication: &Replication, root: &Shutdown) {
     let begin = Instant::now();
     let (own, root) = (replication.clone(), root.clone());
     telemetry::spawn(TaskKind::Background, "upgrade", async move {

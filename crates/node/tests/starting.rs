@@ -250,61 +250,34 @@ fn the_command_line_the_log_the_api_and_the_metrics_name_the_build_whatever_the_
 }
 
 #[test]
-fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
-    let hold = "--cluster-hold-upgrade=true";
-    let cases = [
-        (hold, "data_format_3", 3),
-        (hold, "data_format_4", 4),
-        (hold, "all", 6),
-        ("--senders-record=false", "named_stream_state", 3),
-    ];
-    for (setting, flag, format) in cases {
-        let cluster = Cluster::new(1);
-        let node = cluster.run(0, Command::new(BINARY).args(["server", setting]));
-        cluster.wait_until_ready(0);
-        let has_format =
-            |format: u32| cluster.api(0, "GET /metrics").contains(&format!("\nquorate_storage_data_format {format}\n"));
-        assert!(has_format(1), "{setting}");
-        assert!(node.logged().contains("holds the upgrade"), "{}", node.logged());
-        let mut enable = Command::new(BINARY);
-        enable.args(["rabbitmqctl", "enable_feature_flag", flag]);
-        enable.env("QUORATE_CTL_NODE", format!("http://127.0.0.1:{}", cluster.ports[0][1]));
-        enable.envs([("QUORATE_CTL_USER", "guest"), ("QUORATE_CTL_PASSWORD", "guest")]);
-        let output = enable.output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        wait(|| has_format(format), |has| *has);
-        if setting == hold {
-            // The key prevents no downgrade any more.
-            wait(|| cluster.api(0, "GET /.well-known/jwks.json"), |keys| keys.contains("kid"));
-        }
-    }
+fn a_leftover_hold_of_the_settings_stops_the_node_with_the_cure() {
+    let cluster = Cluster::new(1);
+    let mut node = cluster.run(0, Command::new(BINARY).arg("server").env("QUORATE_CLUSTER_HOLD_UPGRADE", "true"));
+    assert!(!node.process.wait().unwrap().success());
+    assert!(node.logged().contains("`quorate ctl upgrade hold`") && !cluster.data_dir(0).exists(), "{}", node.logged());
 }
 
 #[test]
-fn one_node_holds_the_upgrade_until_it_is_finished_and_a_stored_hold_outlasts_a_restart() {
-    let cluster = Cluster::new(2);
-    let holder = cluster.run(0, Command::new(BINARY).args(["server", "--cluster-hold-upgrade=true"]));
-    let other = cluster.start(1);
-    (0..2).for_each(|node| cluster.wait_until_ready(node));
-    let status = || serde_json::from_str::<serde_json::Value>(&cluster.api(1, "GET /api/upgrade")).unwrap();
-    let upgrade = |command: &str| cluster.ctl(1, &["--format", "table", "upgrade", command]);
+fn a_cluster_that_records_no_senders_has_the_latest_format() {
+    let cluster = Cluster::new(1);
+    let _node = cluster.run(0, Command::new(BINARY).args(["server", "--senders-record=false"]));
+    cluster.wait_until_ready(0);
+    assert!(cluster.api(0, "GET /metrics").contains("\nquorate_storage_data_format 6\n"));
+    assert!(!cluster.api(0, "GET /.well-known/jwks.json").contains("kid"));
+}
 
-    // A node is ready only after a switch that is due, so this one would have been made.
-    let held = wait(status, |status| status["waiting"].is_null());
-    assert_eq!((&held["state"], &held["data_format"]), (&"held".into(), &1.into()), "{held}");
+#[test]
+fn a_hold_outlasts_a_restart() {
+    let cluster = Cluster::new(2);
+    let nodes = [cluster.start(0), cluster.start(1)];
+    (0..2).for_each(|node| cluster.wait_until_ready(node));
+    let upgrade = |command: &str| cluster.ctl(1, &["--format", "table", "upgrade", command]);
     let (_, shown) = cluster.ctl(1, &["--format", "table", "status"]);
     let version = env!("CARGO_PKG_VERSION");
     assert!(shown.contains(&format!("node0: {version}, node1: {version}\n")), "{shown}");
-    assert!(shown.contains("held by the settings of node0; `quorate ctl upgrade finish`"), "{shown}");
-    let (is_done, said) = upgrade("hold");
-    assert!(!is_done && said.contains("QUORATE_CLUSTER_HOLD_UPGRADE=true"), "{said}");
-
-    let (is_done, said) = upgrade("finish");
-    assert!(is_done && said.contains("data format 6"), "{said}");
-    wait(|| cluster.api(0, "GET /metrics"), |metrics| metrics.contains("\nquorate_storage_data_format 6\n"));
     assert!(upgrade("hold").0);
 
-    drop((holder, other));
+    drop(nodes);
     let _nodes = [cluster.start(0), cluster.start(1)];
     (0..2).for_each(|node| cluster.wait_until_ready(node));
     let (_, said) = upgrade("status");

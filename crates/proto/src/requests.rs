@@ -1,7 +1,5 @@
 //! The requests for administration that nodes send each other. `peer.proto` says how each is answered.
 
-pub mod released;
-
 use crate::generated::peer as wire;
 pub use crate::generated::peer::{
     ClientItem, ClientKind, ClientsRequest, CloseRequest, EventsRequest, EventsSince, LinkName, LoginCounts, Nothing,

@@ -203,10 +203,8 @@ fn password_hashes_of_argon2id_are_written_and_read_as_ever() {
     ];
     let mut machine = metadata::Machine::new();
     for command in &commands {
-        assert!(command.has_argon2id(), "older nodes must not get it");
         machine.apply(command, Timestamp(1));
     }
-    assert!(machine.has_argon2id());
     let snapshot = meta::encode_snapshot(&machine);
     let written = commands.iter().map(meta::encode_command).chain(snapshot.iter().map(|(_, segment)| segment.clone()));
     let kept = golden("metadata-argon2id.bin", &written.collect::<Vec<_>>());

@@ -3,7 +3,6 @@
 use amqp10_codec::{Error, Map, Modified, Outcome, condition};
 use amqp10_connection::{LinkId, Receipt, Settlement};
 use broker_core::request::{Annotate, Call, Credit, Disposition, Request, Settled, SettledList};
-use capabilities::Capability;
 use message::Annotations;
 use types::{SeqRange, ShortStr};
 
@@ -131,9 +130,7 @@ impl Amqp10Connection {
         let failed = modified.delivery_failed;
         if !modified.undeliverable_here {
             Disposition::Requeue { failed }
-        } else if modified.message_annotations.is_empty()
-            && !self.links.get(&id).is_some_and(|link| link.is_only_taker)
-            && self.broker.read_metadata().has(Capability::DeclinedMessages)
+        } else if modified.message_annotations.is_empty() && !self.links.get(&id).is_some_and(|link| link.is_only_taker)
         {
             Disposition::Decline { failed }
         } else {

@@ -2,14 +2,12 @@
 
 use std::{collections::VecDeque, fmt};
 
-use amqp10_codec::{Attach, Error, condition};
+use amqp10_codec::{Attach, Error};
 use amqp10_connection::LinkId;
 use broker_core::{
     FailureKind, FlowResponse, Response,
     request::{Call, Request},
 };
-use capabilities::{Capability, Missing};
-use message::Layout;
 use types::{ShortStr, Timestamp};
 
 use crate::{
@@ -69,9 +67,7 @@ impl fmt::Debug for Link {
 impl Amqp10Connection {
     pub(crate) fn on_attach(&mut self, id: LinkId, attach: Box<Attach>) {
         self.links.insert(id, Link { description: Description::new(&attach), ..Link::default() });
-        let step = if self.core.client_mut().record_layout() != Layout::FormatByte {
-            Err(Error::new(condition::PRECONDITION_FAILED, Missing::from(Capability::Amqp10).to_string()))
-        } else if attach.role == amqp10_codec::Role::Sender {
+        let step = if attach.role == amqp10_codec::Role::Sender {
             self.attach_target(id, attach)
         } else {
             self.attach_source(id, attach)

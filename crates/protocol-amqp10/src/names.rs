@@ -7,7 +7,6 @@ use broker_core::{
     QueueDescription,
     request::{Call, DeclareQueue, Request},
 };
-use capabilities::Capability;
 use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{Amqp10Connection, errors, link::Step, subscription::bind, target::TOPICS};
@@ -70,9 +69,8 @@ impl Amqp10Connection {
         let name =
             |part: &str| if part.is_empty() { Err(InvalidAddress::EmptyName) } else { Ok(ShortStr::truncated(part)) };
         if let Some(topic) = whole.strip_prefix(TOPIC_PREFIX).filter(|_| !is_existing) {
-            // Older versions keep the prefix in the keys of their messages and subscriptions.
-            let has_old_nodes = is_topic && !self.broker.read_metadata().has(Capability::BareTopicNames);
-            let keeps_prefix = has_old_nodes || self.has_other_subscribers(whole.as_bytes(), topic.as_bytes());
+            // Stored subscriptions may have the prefix in their keys.
+            let keeps_prefix = self.has_other_subscribers(whole.as_bytes(), topic.as_bytes());
             let key = if keeps_prefix { &whole } else { topic };
             return Ok(Node { address: Address::Name(name(key)?), is_topic: true, qualified: None });
         }

@@ -10,7 +10,6 @@ use broker_core::{
     subscriptions::ARGUMENT,
 };
 use bytes::{BufMut, Bytes, BytesMut};
-use capabilities::Capability;
 use message::amqp10::{Value, put};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use types::{FieldTable, FieldValue, ShortStr};
@@ -222,8 +221,7 @@ impl Amqp10Connection {
 
     /// Returns whether a durable subscriber may contest its predecessor, whose connection may be dead (part 2, section 2.6.1).
     fn may_take_over(&self, queue: &ShortStr) -> bool {
-        let is_own = self.links.values().any(|link| link.subscription.as_ref() == Some(queue));
-        !is_own && self.broker.read_metadata().has(Capability::SubscriptionTakeover)
+        self.links.values().all(|link| link.subscription.as_ref() != Some(queue))
     }
 }
 

@@ -76,12 +76,11 @@ impl Session {
         if entries.iter().map(overhead).sum::<usize>() > OVERHEAD_MAX {
             return self.fail(client, Code::FRAME_TOO_LARGE, "frame too large: its sub-entries have too many messages");
         }
-        let layout = client.record_layout();
         match self.streams.appender(client, publisher.into()) {
             Ok(mut appender) => {
                 for published in &entries {
                     appender.push(published.id, published.entry.bodies(), |blob, sizes, client| {
-                        record::store_as(layout, published, blob, sizes, |push| push(client.next_stamp()));
+                        record::store(published, blob, sizes, |push| push(client.next_stamp()));
                         let charged = client.charged_property_bytes(filter_bytes(published));
                         if charged > 0 {
                             let added = u32::try_from(charged).unwrap_or(u32::MAX);

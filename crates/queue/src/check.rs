@@ -6,9 +6,7 @@ use std::{
     collections::{BTreeMap, BinaryHeap, binary_heap::PeekMut},
 };
 
-use capabilities::Capability;
-
-use crate::{Machine, Overflow, lanes::Lanes, queue::Queue, sessions::Sessions};
+use crate::{Machine, Overflow, format::Rule, lanes::Lanes, queue::Queue, sessions::Sessions};
 
 impl Machine {
     /// Checks all invariants; for tests and sampled checks, as it walks the whole state.
@@ -45,7 +43,7 @@ impl Machine {
             }
             stream.consumers().for_each(|consumer| sessions.insert(consumer.session, id));
         }
-        if self.has(Capability::StreamMachine) && self.has_legacy_streams() {
+        if self.has(Rule::StreamMachine) && self.has_legacy_streams() {
             return Err("streams of data format 2 are left after the switch".to_owned());
         }
         if let Some(id) = self.ended.iter().find(|id| self.queues.contains_key(id) || self.is_stream(**id)) {

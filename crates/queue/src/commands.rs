@@ -36,10 +36,9 @@ mod stop_deliveries;
 mod tick;
 mod touch;
 
-use capabilities::Capability;
 use types::{ConsumerKey, QueueId, SeqRange, SessionId};
 
-use crate::{Command, Enqueue, Machine, Outcome, Reply, moves, queue::Verdict, streams, transactions};
+use crate::{Command, Enqueue, Machine, Outcome, Reply, format::Rule, moves, queue::Verdict, streams, transactions};
 
 /// The chunk that a command is in.
 #[derive(Clone, Copy, Debug, Default)]
@@ -63,7 +62,7 @@ impl Scope {
 /// Applies one command. A command that is refused changes nothing.
 #[expect(clippy::too_many_lines, reason = "one arm for each command")]
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out: &mut Outcome) -> Reply {
-    if machine.has(Capability::StreamMachine)
+    if machine.has(Rule::StreamMachine)
         && let Some(reply) = streams::apply_shared(machine, scope, command, out)
     {
         return reply;
@@ -149,7 +148,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::NodeLoss => node_down::note_loss(machine),
         Command::AdoptFormat(format) => machine.switch_to(*format, out),
         Command::ForgetKeys { queue } => {
-            machine.adopt(Capability::ForgetKeys, out);
+            machine.adopt(Rule::ForgetKeys, out);
             machine.with_queue(*queue, out, |state, work| state.forget_keys(work));
             Reply::Done
         }

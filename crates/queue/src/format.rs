@@ -1,8 +1,66 @@
 //! The group's data format. Each group follows the cluster's switch at one index of its own log (ADR 0012).
 
-use capabilities::{Capability, DataFormat};
+use capabilities::{DataFormat, Feature};
 
 use crate::{Command, Machine, Outcome, Reply};
+
+capabilities::rules! {
+    /// What formats before the previous one lack. A log is replayed by the rules of its time, which decide what exists.
+    pub(crate) enum Rule {
+        /// Allows a client id.
+        ClientIds = V3,
+        /// Allows a shovel or federation link.
+        Links = V3,
+        /// Allows adding groups or moving queues.
+        QueueMoves = V3,
+        /// Allows the state machine of streams.
+        StreamMachine = V3,
+        /// Allows recording when messages have arrived.
+        ArrivalTimes = V4,
+        /// Allows an atomic commit.
+        AtomicCommits = V4,
+        /// Allows ending a shared MQTT subscription with its last session.
+        LeaseHolders = V4,
+        /// Allows an MQTT connection's wait for the last one.
+        OrderedTakeover = V4,
+        /// Allows moving a queue with only its own deduplication rows.
+        OwnRowsInMoves = V4,
+        /// Allows recording the user of a stored subscription.
+        SubscriberRecords = V4,
+        /// Allows taking a durable subscription over in AMQP 1.0.
+        SubscriptionTakeover = V4,
+        /// Allows limiting the receipts of shovels for each virtual host.
+        TenantReceipts = V4,
+        /// Allows storing why a consumer has ended.
+        TimeoutNotices = V4,
+        /// Allows noting the dead letter that carries a will.
+        WillNotes = V4,
+        /// Allows doing the work of a large command in steps.
+        BoundedCommands = V5,
+        /// Allows leaving a durable subscription to a subscriber that answers.
+        ContestedTakeover = V5,
+        /// Allows counting equal deduplication keys of one commit once.
+        EqualKeysInCommit = V5,
+        /// Allows forgetting the deduplication keys of a queue.
+        ForgetKeys = V5,
+        /// Allows leaving the broker's interruptions out of delivery counts.
+        Interruptions = V5,
+        /// Allows keeping priority 0 in order with no priority.
+        JoinedPriorities = V5,
+        /// Allows keeping no arrival times of messages that have left.
+        LiveArrivalTimes = V5,
+        /// Allows passing any number of declined messages.
+        ManyDeclined = V5,
+        /// Allows naming a group's format in its snapshots.
+        NamedGroupFormat = V5,
+        /// Allows releasing the inputs of a commit after its outputs.
+        OrderedCommits = V5,
+        /// Allows postponing the end of a queue.
+        PatientExpiry = V5,
+        /// Allows counting messages in all states.
+        WholeCounts = V5,
+    }
+}
 
 /// The formats that change anything for a group, the latest first, each with the command that switches to it.
 const SWITCHES: [(DataFormat, Command); 4] = [
@@ -37,10 +95,10 @@ impl Machine {
         machine
     }
 
-    /// Returns whether the group's format has a capability.
+    /// Returns whether the group's format has a feature.
     #[inline]
-    pub fn has(&self, capability: Capability) -> bool {
-        self.format.has(capability)
+    pub fn has(&self, feature: impl Feature) -> bool {
+        self.format.has(feature)
     }
 
     /// Returns the group's format.
@@ -64,36 +122,24 @@ impl Machine {
         Reply::Done
     }
 
-    /// Switches to the first format with this capability, for a command that relies on it. Only a node that knows of the
+    /// Switches to the first format with this rule, for a command that relies on it. Only a node that knows of the
     /// cluster's switch proposes such a command, and it may come before the group's leader has followed.
-    pub(crate) fn adopt(&mut self, capability: Capability, out: &mut Outcome) {
-        if !self.has(capability) {
-            self.raise_format(capability.format(), out);
+    pub(crate) fn adopt(&mut self, rule: impl Feature, out: &mut Outcome) {
+        if !self.has(rule) {
+            self.raise_format(rule.format(), out);
         }
     }
 
     fn raise_format(&mut self, format: DataFormat, out: &mut Outcome) {
         let before = self.format;
         self.format = before.at_least(format);
-        let is_new = |capability| format.has(capability) && !before.has(capability);
-        if is_new(Capability::StreamMachine) {
+        let is_new = |rule: Rule| format.has(rule) && !before.has(rule);
+        if is_new(Rule::StreamMachine) {
             self.migrate_streams(out);
         }
-        if is_new(Capability::OwnRowsInMoves) {
+        if is_new(Rule::OwnRowsInMoves) {
             self.track_offers();
         }
-    }
-
-    /// Returns whether the group has adopted data format 3.
-    #[deprecated(note = "use `has`")]
-    pub fn has_stream_format(&self) -> bool {
-        self.format.includes(DataFormat::V3)
-    }
-
-    /// Returns whether the group has adopted data format 4.
-    #[deprecated(note = "use `has`")]
-    pub fn has_format_4(&self) -> bool {
-        self.format.includes(DataFormat::V4)
     }
 }
 

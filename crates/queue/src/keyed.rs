@@ -8,7 +8,6 @@ mod listing;
 mod retained;
 mod seek;
 
-use capabilities::Capability;
 use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 
 pub use self::command::{
@@ -21,6 +20,7 @@ pub(crate) use self::{
 };
 use crate::{
     CancelReason, Cancelled, DeathReason, Reference,
+    format::Rule,
     frozen::Budget,
     held::Taken,
     lanes::Portion,
@@ -87,7 +87,7 @@ impl Keyed {
         let Some(mut client) = self.clients.remove(id.as_bytes()) else { return };
         if let Some(will) = client.will.take() {
             let letters = letters.get_or_insert_default();
-            if work.format.has(Capability::WillNotes) {
+            if work.format.has(Rule::WillNotes) {
                 client.notes.insert(clients::WILL_LETTER, letters.next_number.to_be_bytes().to_vec().into());
             }
             self.publish(*will, letters, work);

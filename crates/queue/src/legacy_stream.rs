@@ -1,19 +1,15 @@
 //! Streams in data format 2, which a group keeps until it adopts format 3 (ADR 0050).
 //!
 //! Such a stream is a queue with special settings. Its offsets and publishing ids are [marks](Mark), and a consumer group
-//! is the consumers with one priority. Nodes of older versions apply the same log, so none of this may change.
+//! is the consumers with one priority. Old logs are replayed by these rules, so none of this may change.
 
 pub(crate) mod commands;
-mod facts;
 mod marks;
 mod migrate;
 
 use stream::{NameHash, Retention};
 
-pub use self::{
-    facts::{GroupMember, StreamFacts, StreamQuestion},
-    marks::Mark,
-};
+pub use self::marks::Mark;
 use crate::QueueConfig;
 
 impl QueueConfig {

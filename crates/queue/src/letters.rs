@@ -6,11 +6,12 @@ mod runs;
 
 use std::collections::VecDeque;
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
 use crate::{
     DeadLetter, DeadLetters, DeathReason, Reference,
+    format::Rule,
     frozen::{Budget, LETTER_RETRY_MS, LETTER_WINDOW, LETTER_WINDOW_BYTES, STEP_MESSAGES},
     held::Taken,
     lanes::Portion,
@@ -292,7 +293,7 @@ impl Letters {
         let counters = LetterCounters { dropped: self.counters.dropped + self.count(), ..self.counters };
         let (next_number, told_up_to) = (self.next_number, self.next_number - 1);
         let mut all = std::mem::replace(self, Letters { next_number, told_up_to, counters, ..Letters::default() });
-        if all.count() <= STEP_MESSAGES.get() || !format.has(Capability::BoundedCommands) {
+        if all.count() <= STEP_MESSAGES.get() || !format.has(Rule::BoundedCommands) {
             return all.for_each_reference(|slots| releaser.release(slots.index, slots.count));
         }
         let unnumbered = all.retries.iter().map(|(_, letter)| letter).chain(&all.withheld);

@@ -68,7 +68,7 @@ pub use keyed::{
     NewWill, Quota, SessionUser, WillInfo,
 };
 pub use lanes::PEEKED_MAX;
-pub use legacy_stream::{GroupMember, Mark, StreamFacts, StreamQuestion};
+pub use legacy_stream::Mark;
 pub use machine::{At, HeldPart, Machine, OfflineMachine};
 pub use moves::{Export, Move};
 pub use outcome::{

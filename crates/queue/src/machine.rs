@@ -15,13 +15,14 @@ use std::{
     sync::Arc,
 };
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use stream::BlockMap;
 use types::{NodeId, QueueId, SessionId, Timestamp};
 
 use crate::{
     Chunk, ChunkReply, ChunkResult, ConsumerInfo, Garbage, NodePresence, Outcome, Producer, QueueEnded, QueueStats,
     commands::{self, Scope},
+    format::Rule,
     frozen::{Budget, COMMAND_WORK_MIN, ENTRY_WORK_MAX, TICK_WORK_MAX},
     live::{LiveCounts, Releaser},
     moves::Moves,
@@ -265,7 +266,7 @@ impl Machine {
     ) -> Option<R> {
         self.finish_closing(id, out);
         let latest = self.latest_time();
-        let allowed = if self.has(Capability::BoundedCommands) {
+        let allowed = if self.has(Rule::BoundedCommands) {
             Budget::of(ENTRY_WORK_MAX.get().saturating_sub(self.entry_work).max(COMMAND_WORK_MIN.get()))
         } else {
             Budget::unlimited()
@@ -357,7 +358,7 @@ impl Machine {
         self.continue_closing(ENTRY_WORK_MAX.get() / 2, out);
         let mut budget = Budget::of(TICK_WORK_MAX.get());
         while budget.has_some()
-            && (self.entry_work < ENTRY_WORK_MAX.get() || !self.has(Capability::BoundedCommands))
+            && (self.entry_work < ENTRY_WORK_MAX.get() || !self.has(Rule::BoundedCommands))
             && let Some((_, id)) = self.first_due(self.time)
         {
             budget.spend(1);
@@ -374,7 +375,7 @@ impl Machine {
         loop {
             let (deadline, id) = self.deadlines.first().filter(|(deadline, _)| *deadline <= by)?;
             let queue = self.queues.get_mut(&id)?;
-            if !self.format.has(Capability::BoundedCommands) || queue.next_due() <= deadline {
+            if !self.format.has(Rule::BoundedCommands) || queue.next_due() <= deadline {
                 return Some((deadline, id));
             }
             let queue = Arc::make_mut(queue);

@@ -11,7 +11,6 @@ mod transit;
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use capabilities::Capability;
 use types::QueueId;
 
 pub use self::export::Export;
@@ -20,7 +19,7 @@ pub(crate) use self::{
     tables::{Tables, for_each_table},
     transit::Transit,
 };
-use crate::{Machine, Outcome, Refusal, Reply, commands::Scope};
+use crate::{Machine, Outcome, Refusal, Reply, commands::Scope, format::Rule};
 
 /// A step of a move. Reply: `Done` unless said otherwise. The first four are refused with `Superseded` when their attempt has
 /// ended in this group, or a later one has begun.
@@ -141,7 +140,7 @@ impl Machine {
 }
 
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, step: &Move, out: &mut Outcome) -> Result<Reply, Refusal> {
-    machine.adopt(Capability::QueueMoves, out);
+    machine.adopt(Rule::QueueMoves, out);
     match *step {
         Move::Stage { attempt, bytes } => return machine.stage(attempt, scope, bytes, out).map(Reply::Staged),
         Move::Freeze { attempt, queue } => machine.freeze(attempt, queue, out)?,

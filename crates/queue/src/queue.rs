@@ -41,6 +41,7 @@ use crate::{
     CancelReason, Cancelled, ConsumerOptions, DeadLetterStats, DeadLetters, DeathReason, Delivery, EndReason, Overflow,
     QueueConfig, QueueStats, Reference,
     consumers::{Consumer, Consumers},
+    format::Rule,
     frozen::Budget,
     index::DeliveryIndex,
     keyed::Keyed,
@@ -378,7 +379,7 @@ impl Queue {
     /// Cancels a consumer, and returns all messages that it holds.
     pub(crate) fn expel(&mut self, slot: u32, reason: CancelReason, work: &mut Work<'_>) {
         let consumer = self.consumers.get_mut(slot);
-        consumer.notice = work.format.has(Capability::TimeoutNotices).then_some(reason);
+        consumer.notice = work.format.has(Rule::TimeoutNotices).then_some(reason);
         work.cancelled.push(Cancelled { consumer: consumer.key, queue: work.id, reason });
         self.detach_slot(slot, work);
         let all = SeqRange { first: 0, last: u64::MAX };

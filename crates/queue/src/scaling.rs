@@ -9,7 +9,7 @@ use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::{
     At, Chunk, ChunkResult, Command, ConsumerOptions, DeadLetterStrategy, Delay, Enqueue, EnqueueOptions, EnqueueRun,
-    Machine, Mark, Outcome, Overflow, QueueConfig, QueueStats, Reply, Retention, StreamQuestion, steps,
+    Machine, Mark, Outcome, Overflow, QueueConfig, QueueStats, Reply, Retention, steps,
 };
 
 const QUEUE: QueueId = QueueId(1);
@@ -250,31 +250,15 @@ fn many_consumers_return_unsent_messages_in_linear_work() {
 }
 
 #[test]
-fn a_group_of_stream_consumers_is_found_without_looking_at_the_others() {
-    assert_linear(100, |count| {
-        let mut group = stream();
-        let key = |serial: u64| serial.div_ceil(2).cast_signed();
-        group.attach(count, |serial| ConsumerOptions { priority: key(serial), ..prefetch(0) });
-        for serial in 1..=count {
-            let members = group.machine.stream_facts(QUEUE, &StreamQuestion::Group(key(serial), Vec::new())).members;
-            let serials: Vec<u64> = members.iter().map(|member| member.consumer.session.serial).collect();
-            assert_eq!(serials, [serial.next_multiple_of(2) - 1, serial.next_multiple_of(2)]);
-        }
-    });
-}
-
-#[test]
-fn offset_names_are_counted_stored_and_forgotten_in_linear_work() {
+fn offset_names_are_stored_and_forgotten_in_linear_work() {
     assert_linear(300, |count| {
         let mut group = stream();
         for name in 0..count {
             let mark = Mark::new(scattered(name) << 1);
-            assert_eq!(group.machine.stream_facts(QUEUE, &StreamQuestion::Mark(mark)).other_marks, name);
             group.apply(0, [mark.keep_with(QUEUE)].into_iter().chain(mark.set(name)).collect(), 0);
             assert_eq!(group.machine.orphaned_marks().count(), 0);
         }
         group.restart();
-        assert_eq!(group.machine.stream_facts(QUEUE, &StreamQuestion::Mark(Mark::new(u64::MAX))).other_marks, count);
         group.run(0, Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false });
         group.run(0, Command::Forget { queues: group.machine.orphaned_marks().collect() });
         assert_eq!((group.machine.sources().count(), group.machine.sources.owners().count()), (0, 0));

@@ -88,11 +88,6 @@ impl Sources {
         self.marks.clear();
     }
 
-    /// Returns the number of a stream's marks.
-    pub(crate) fn marks_of(&self, stream: QueueId) -> u64 {
-        self.marks.get(&Some(stream)).copied().unwrap_or(0)
-    }
-
     /// Returns the streams that have marks, and `None` if a mark names no stream.
     pub(crate) fn owners(&self) -> impl Iterator<Item = Option<QueueId>> {
         self.marks.keys().copied()

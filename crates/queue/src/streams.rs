@@ -9,8 +9,8 @@ use types::{QueueId, SessionId};
 
 pub(crate) use self::read::{consumers, peek, stats};
 use crate::{
-    CancelReason, Cancelled, Command, Machine, Outcome, Refusal, Reply, commands::Scope, frozen::STEP_MESSAGES,
-    legacy_stream, live::Releaser, remains::Remains,
+    CancelReason, Cancelled, Command, Machine, Outcome, Refusal, Reply, commands::Scope, format::Rule,
+    frozen::STEP_MESSAGES, legacy_stream, live::Releaser, remains::Remains,
 };
 
 impl References for Releaser<'_> {
@@ -62,7 +62,7 @@ impl Machine {
     ) -> R {
         let Scope { index, session, slots_before, slots } = *scope;
         let latest = self.latest_time();
-        let remains = self.has(Capability::BoundedCommands).then_some(&mut self.remains);
+        let remains = self.has(Rule::BoundedCommands).then_some(&mut self.remains);
         let mut references = InSteps { releaser: Releaser::new(&mut self.live, &mut out.dead), remains };
         let mut cx =
             Context { now: self.time, latest, index, session, slots_before, slots, references: &mut references };
@@ -87,7 +87,7 @@ impl Machine {
 /// Applies a command of the stream machine. Only a node that knows of the cluster's switch proposes one, so the first
 /// switches the group.
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &stream::Command, out: &mut Outcome) -> Reply {
-    machine.adopt(Capability::StreamMachine, out);
+    machine.adopt(Rule::StreamMachine, out);
     let id = command.stream();
     if let stream::Command::Create { first_offset, .. } = command {
         if *first_offset > 0 {

@@ -12,7 +12,6 @@ use std::{
     sync::Arc,
 };
 
-use capabilities::Capability;
 use types::{QueueId, Timestamp};
 
 pub use self::command::{
@@ -20,7 +19,9 @@ pub use self::command::{
     TransactionStep,
 };
 pub(crate) use self::decisions::Decisions;
-use crate::{EnqueueOptions, Machine, Outcome, Reference, Reply, commands::Scope, number, queue::LockKey};
+use crate::{
+    EnqueueOptions, Machine, Outcome, Reference, Reply, commands::Scope, format::Rule, number, queue::LockKey,
+};
 
 /// The prepared changes of each queue and stream.
 pub(crate) type Parts = BTreeMap<(QueueId, TransactionId), Arc<Part>>;
@@ -134,7 +135,7 @@ impl Machine {
 }
 
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, step: &TransactionStep, out: &mut Outcome) -> Reply {
-    machine.adopt(Capability::AtomicCommits, out);
+    machine.adopt(Rule::AtomicCommits, out);
     match step {
         TransactionStep::Commit(changes) => {
             let header = TransactionHeader::default();

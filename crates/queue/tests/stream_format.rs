@@ -5,7 +5,7 @@ use capabilities::DataFormat;
 use proptest::{collection::vec, option, prelude::*, sample::select, test_runner::RngSeed};
 use queue::{
     Chunk, ChunkResult, Command, ConsumerOptions, Enqueue, EnqueueRun, Machine, Mark, QueueConfig, Refusal, Reply,
-    Retention, StreamQuestion, StreamStart,
+    Retention, StreamStart,
 };
 use stream::{Answer, Append, EntryKind, Key, Membership, Messages, Name, NameHash, Query, Role};
 use types::{ConsumerKey, NodeId, QueueId, SessionId};
@@ -196,12 +196,11 @@ fn compare(machine: &Machine, reference: &Machine) {
         assert_eq!(machine.stream_retention(id), reference.stream_retention(id));
         assert!(machine.read_stream(id, StreamStart::Offset(0)).eq(reference.read_stream(id, StreamStart::Offset(0))));
         assert!(machine.consumers(id).map(|one| one.key).eq(reference.consumers(id).map(|one| one.key)));
+        let groups = Query::Groups { after: None };
+        assert_eq!(machine.query_stream(id, &groups), reference.query_stream(id, &groups));
         for text in NAMES {
-            let group = StreamQuestion::Group(group_key(id, text), Vec::new());
-            assert_eq!(machine.stream_facts(id, &group), reference.stream_facts(id, &group));
             for kind in KINDS {
-                let (old, new) = (StreamQuestion::Mark(mark(id, kind, text)), Query::Entry { kind, name: name(text) });
-                assert_eq!(machine.stream_facts(id, &old).value, reference.stream_facts(id, &old).value);
+                let new = Query::Entry { kind, name: name(text) };
                 assert_eq!(machine.query_stream(id, &new), reference.query_stream(id, &new));
             }
         }
@@ -261,15 +260,11 @@ fn role(group: &Group, session: SessionId) -> Answer {
 #[test]
 fn the_active_member_of_format_2_stays_so_until_it_gives_up() {
     let (mut group, queue, new) = (group_with(ALL), STREAMS[0], session(2, 1));
-    let claims = |group: &Group| {
-        let facts = group.machine.stream_facts(queue, &StreamQuestion::Group(group_key(queue, "a"), Vec::new()));
-        facts.members.iter().map(|member| member.claims).collect::<Vec<_>>()
-    };
     group.batch(me(), vec![attach_to_group(queue, 1, "a"), Command::Credit { queue, number: 1, up_to: 1 }]);
     assert_eq!(group.act_as(new, join(1)).0, Reply::Subscribed { next_offset: 0 });
-    assert_eq!((role(&group, new), claims(&group)), (Answer::Role(Role::Waiting), vec![1, 0]));
+    assert_eq!(role(&group, new), Answer::Role(Role::Waiting));
     group.run(Command::Credit { queue, number: 1, up_to: 2 });
-    assert_eq!((role(&group, new), claims(&group)), (Answer::Role(Role::Active { epoch: 1 }), vec![2, 1]));
+    assert_eq!(role(&group, new), Answer::Role(Role::Active { epoch: 1 }));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use capabilities::DataFormat;
-use queue::{Command, Machine, Mark, QueueConfig, Reply, Retention, StreamQuestion, StreamStart};
+use queue::{Command, Machine, Mark, QueueConfig, Reply, Retention, StreamStart};
 use types::Timestamp;
 
 #[path = "support/group.rs"]
@@ -137,21 +137,22 @@ fn a_snapshot_with_any_byte_changed_is_refused_or_sound() {
     }
 }
 
-fn mark_of(machine: &Machine, mark: Mark) -> Option<u64> {
-    machine.stream_facts(QUEUE, &StreamQuestion::Mark(mark)).value
+fn only_mark(machine: &Machine) -> Option<u64> {
+    let all = stream::Query::Entries { kind: stream::EntryKind::Offset, after: None, limit: 10 };
+    let stream::Answer::Entries(page) = machine.query_stream(QUEUE, &all) else { panic!("the stream is there") };
+    page.entries.first().map(|entry| entry.value)
 }
 
 #[test]
 fn a_mark_of_format_2_holds_any_value_through_snapshots_and_ends_with_its_stream() {
     let (mut group, mark, other) = (stream(DataFormat::V2, ALL), Mark::new(2), Mark::new(u64::MAX));
     group.run(mark.keep_with(QUEUE));
-    assert_eq!(mark_of(&group.machine, mark), None);
+    assert_eq!(only_mark(&group.machine), None);
     for value in [0, u64::MAX, 5] {
         mark.set(value).into_iter().for_each(|command| drop(group.run(command)));
-        assert_eq!(mark_of(&Machine::restore(group.machine.snapshot()).unwrap(), mark), Some(value));
+        assert_eq!(only_mark(&Machine::restore(group.machine.snapshot()).unwrap()), Some(value));
     }
-    let beside = [mark, other].map(|mark| group.machine.stream_facts(QUEUE, &StreamQuestion::Mark(mark)).other_marks);
-    assert_eq!((beside, group.machine.orphaned_marks().count()), ([0, 1], 0));
+    assert_eq!(group.machine.orphaned_marks().count(), 0);
     group.run(Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false });
     other.set(1).into_iter().for_each(|command| drop(group.run(command)));
     group.run(Command::Forget { queues: group.machine.orphaned_marks().collect() });

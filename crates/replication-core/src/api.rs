@@ -7,8 +7,8 @@
 use std::{collections::BTreeMap, future::Future, pin::Pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use capabilities::{Capability, Missing, Requirement};
-use proto::requests::{LinkRequest, ManagementRequest, PeerRequest, released};
+use capabilities::{Capability, DataFormat, Feature, Missing};
+use proto::requests::{LinkRequest, ManagementRequest, PeerRequest};
 use queue::{Cancelled, Command, DeadLetter, DeathReason, QueueEnded};
 use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId};
 
@@ -216,19 +216,7 @@ pub trait Groups: Send + Sync + 'static {
         Box::pin(std::future::pending())
     }
 
-    /// Asks a stream's leader a question of data format 2, however long that takes. The answer has all that this node was
-    /// told to be applied. Cancel safe.
-    fn ask_stream(
-        &self,
-        _group: GroupId,
-        _queue: QueueId,
-        _question: queue::StreamQuestion,
-    ) -> BoxFuture<queue::StreamFacts> {
-        Box::pin(std::future::pending())
-    }
-
-    /// Does as [`Groups::ask_stream`], with a query. While the leader runs a version without queries, this node's replica
-    /// answers, which may lag.
+    /// Asks a stream's leader, however long that takes. The answer has all that this node was told to be applied. Cancel safe.
     fn query_stream(&self, _group: GroupId, _stream: QueueId, _query: stream::Query) -> BoxFuture<stream::Answer> {
         Box::pin(std::future::pending())
     }
@@ -394,7 +382,7 @@ pub struct DeliveredRecord {
     pub delivery_count: u32,
     /// Set if the broker has interrupted an earlier delivery, which `delivery_count` leaves out.
     pub is_interrupted: bool,
-    /// Set if no replica has the record. The session answers with [`Command::Withhold`]. Never set before data format 4.
+    /// Set if no replica has the record. The session answers with [`Command::Withhold`].
     pub is_lost: bool,
 }
 
@@ -441,17 +429,7 @@ pub trait PeerAsk: Send + Sync + 'static {
     ///
     /// # Errors
     /// When there is no answer.
-    #[expect(deprecated, reason = "implementations of earlier releases have only that method")]
-    fn request(&self, node: NodeId, request: PeerRequest, limit: Duration) -> BoxFuture<Result<Bytes, AskError>> {
-        self.ask(node, released::encode(&request), limit)
-    }
-
-    /// Does as [`PeerAsk::request`], with a request in the encodings of earlier releases.
-    ///
-    /// # Errors
-    /// When there is no answer.
-    #[deprecated(note = "use `request`")]
-    fn ask(&self, node: NodeId, question: Bytes, limit: Duration) -> BoxFuture<Result<Bytes, AskError>>;
+    fn request(&self, node: NodeId, request: PeerRequest, limit: Duration) -> BoxFuture<Result<Bytes, AskError>>;
 }
 
 /// Answers one family of the [requests](PeerAsk::request) of other nodes.
@@ -475,14 +453,6 @@ impl std::fmt::Debug for RequestHandlers {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("RequestHandlers").finish_non_exhaustive()
     }
-}
-
-/// Answers requests in the encodings of earlier releases.
-#[deprecated(note = "use `RequestHandler`")]
-pub trait PeerAnswer: Send + Sync + 'static {
-    /// Returns the answer to a question of the node `from`. The future is dropped when nobody waits for the answer any
-    /// more.
-    fn answer(&self, from: NodeId, question: Bytes) -> BoxFuture<Bytes>;
 }
 
 /// Largest question and largest answer between nodes. Unit: bytes.
@@ -533,8 +503,6 @@ pub trait Metadata: Send + Sync + 'static {
     /// Commands are applied in the order of the calls. Only when the leader changes meanwhile, those that were not
     /// answered yet may be applied in any order.
     ///
-    /// A cluster that takes no streams yet adopts data format 3 before it declares one, if all members understand that.
-    ///
     /// # Errors
     /// When no majority answered in time. The command may have been applied, or may be applied later.
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>>;
@@ -569,73 +537,16 @@ pub trait Metadata: Send + Sync + 'static {
     /// Checks that the cluster can use a capability. Nothing that needs it may be proposed otherwise.
     ///
     /// # Errors
-    /// When its data format or a member lacks it.
+    /// When its data format lacks it.
     fn require(&self, capability: Capability) -> Result<(), Missing> {
-        let has_format = self.read().has(capability);
-        require(capability, has_format, |requirement| self.member_without(requirement))
-    }
-
-    /// Describes a member that keeps the cluster from meeting a requirement; `None` when there is none. For a level, that is a
-    /// member which is known to be older. For a format that the cluster lacks, it is also one that is silent.
-    ///
-    /// The default asks the methods that implementations had in earlier releases.
-    #[expect(deprecated, reason = "those implementations keep their effect")]
-    fn member_without(&self, requirement: Requirement) -> Option<String> {
-        let is = |capability: Capability| requirement == capability.requirement();
-        match requirement {
-            _ if is(Capability::LookAround) => self.without_look_around(),
-            _ if is(Capability::Argon2id) => self.without_argon2id(),
-            _ if is(Capability::Senders) => self.without_senders(),
-            _ if is(Capability::StreamMachine) => self.without_stream_format(),
-            Requirement::Format(_) => self.without_format_4(),
-            Requirement::Level(_) => None,
+        if self.read().has(capability) {
+            return Ok(());
         }
+        Err(Missing { capability, member: self.member_without(capability.format()) })
     }
 
-    /// Describes a member that cannot match patterns with look-around.
-    #[deprecated(note = "use `member_without`")]
-    fn without_look_around(&self) -> Option<String> {
-        None
-    }
-
-    /// Describes a member that cannot read password hashes of argon2id.
-    #[deprecated(note = "use `member_without`")]
-    fn without_argon2id(&self) -> Option<String> {
-        None
-    }
-
-    /// Describes a member that may be unable to read the senders of messages.
-    #[deprecated(note = "use `member_without`")]
-    fn without_senders(&self) -> Option<String> {
-        None
-    }
-
-    /// Describes a member that may be unable to read data format 3.
-    #[deprecated(note = "use `member_without`")]
-    fn without_stream_format(&self) -> Option<String> {
-        None
-    }
-
-    /// Describes a member that may be unable to read data format 4.
-    #[deprecated(note = "use `member_without`")]
-    fn without_format_4(&self) -> Option<String> {
-        None
-    }
-}
-
-/// Implements [`Metadata::require`]. `has_format` says whether the cluster's data format has the capability.
-pub(crate) fn require(
-    capability: Capability,
-    has_format: bool,
-    member_without: impl FnOnce(Requirement) -> Option<String>,
-) -> Result<(), Missing> {
-    if has_format {
-        return Ok(());
-    }
-    match (capability.requirement(), member_without(capability.requirement())) {
-        (Requirement::Level(_), None) => Ok(()),
-        (_, member) => Err(Missing { capability, member }),
-    }
+    /// Describes a member that keeps the cluster from switching to a format, because it is older or has not been heard of.
+    fn member_without(&self, format: DataFormat) -> Option<String>;
 }
 
 /// Messages of a stream with consecutive offsets: at least one, except from [`Groups::read_stream_or_gap`].

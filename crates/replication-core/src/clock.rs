@@ -6,7 +6,6 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use capabilities::{Capability, DataFormat};
 use queue::Command;
 use types::Timestamp;
 
@@ -32,10 +31,9 @@ pub(crate) struct ClusterTime {
 }
 
 impl ClusterTime {
-    /// Returns the command that tells a group of this format that the two differ.
-    pub(crate) fn doubt(self, format: DataFormat) -> Option<Command> {
-        let is_told = self.latest > self.earliest && format.has(Capability::ClockDoubts);
-        is_told.then_some(Command::DoubtClock { latest: self.latest })
+    /// Returns the command that tells a group that the two differ.
+    pub(crate) fn doubt(self) -> Option<Command> {
+        (self.latest > self.earliest).then_some(Command::DoubtClock { latest: self.latest })
     }
 }
 

@@ -88,25 +88,11 @@ pub struct Hints {
     pub founded: String,
     /// The node's zone; empty if it has none.
     pub zone: ShortStr,
-    /// The upgrade hold from the node's configuration.
-    pub hold: Hold,
     /// See [`Hints::restored()`].
     pub restored: String,
     /// Set if the node may have lost the record of its cluster together with its data. Before it founds a cluster, it then gives
     /// the members of an earlier one the time to dial it.
     pub may_be_missed: bool,
-}
-
-/// How the settings of a node hold an upgrade. An operator can finish it all the same.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Hold {
-    /// The node switches the cluster to each data format that all members read.
-    #[default]
-    None,
-    /// The node leaves that to the others, so the upgrade is held only if all of them have a hold.
-    Node,
-    /// No node switches the data format by itself.
-    Cluster,
 }
 
 impl Hints {
@@ -128,12 +114,6 @@ impl Hints {
     #[must_use]
     pub fn restored(self, label: &str) -> Self {
         Hints { restored: label.to_owned(), ..self }
-    }
-
-    /// Sets how the node holds an upgrade.
-    #[must_use]
-    pub fn hold(self, hold: Hold) -> Self {
-        Hints { hold, ..self }
     }
 }
 

@@ -2,7 +2,6 @@
 //!
 //! This module wires the earlier ones together. It must not know how the cluster is founded, changed or backed up.
 
-mod capabilities;
 mod groups;
 mod leadership;
 mod links;
@@ -37,10 +36,7 @@ use crate::{
         members::Members,
     },
     peers::{Peers, PortBox, alarms::Alarms, ask::Asking, counts::Counts, health::Health, liveness::Liveness},
-    queues::{
-        client::GroupClient, effects::EffectQueue, router::Router, shard::ShardMachine, spill::LocalBodies,
-        timeout_cache::TimeoutCache,
-    },
+    queues::{client::GroupClient, effects::EffectQueue, router::Router, shard::ShardMachine, spill::LocalBodies},
     raft::{cache_budget::CacheBudget, group::Group, network::Asked},
     rounds::Rounds,
 };
@@ -101,7 +97,6 @@ pub struct Host {
     sessions: Arc<dyn Sessions>,
     /// The recent messages per second of this node's replicas.
     rates: Mutex<BTreeMap<GroupId, u64>>,
-    local_timeouts: Arc<Mutex<TimeoutCache>>,
     local_effects: Arc<EffectQueue>,
     peer_boots: Mutex<BTreeMap<NodeId, u64>>,
     memories: Memories,

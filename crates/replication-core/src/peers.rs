@@ -43,8 +43,6 @@ pub struct Local {
     pub node: types::NodeId,
     /// The number of this incarnation.
     pub boot: u64,
-    /// The upgrade hold from its configuration.
-    pub hold: crate::config::Hold,
     /// Its cluster secrets, if it uses any.
     pub secrets: Option<std::sync::Arc<crate::environment::Secrets>>,
 }

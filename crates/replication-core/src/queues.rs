@@ -19,6 +19,5 @@ pub mod router;
 pub mod settings;
 pub mod shard;
 pub mod spill;
-pub(crate) mod timeout_cache;
 mod traffic;
 pub mod trim;

@@ -20,8 +20,6 @@
 mod cluster;
 mod node;
 
-#[expect(deprecated, reason = "a released path")]
-pub use api::PeerAnswer;
 pub use api::{
     ASK_BYTES_MAX, AckOrder, AlarmKind, Answer, AppliedChange, AskError, BoxFuture, ChunkReplies, Counts,
     DeadLetterBatch, DeliveredRecord, Groups, Metadata, MetadataObserver, MetadataUnavailable, Pace, PeekedRecords,
@@ -29,8 +27,6 @@ pub use api::{
     StreamPage,
 };
 pub use clock::Clock;
-#[expect(deprecated, reason = "a released path")]
-pub use cluster::recover::members_up;
 pub use cluster::{
     founding::{Claim, FoundingError, Identity},
     majority::LostMajority,
@@ -38,8 +34,6 @@ pub use cluster::{
     recover::{RecoverError, Recovered, members_up_in, recover_lost_majority, recover_with_survivors},
     restore, salvage,
 };
-#[doc(no_inline)]
-pub use injected_bugs as mutation;
 pub use node::{
     Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, DiskReport, Disks, GroupRecovery,
     GroupStatus, IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MemberVersion, MoveTarget,
@@ -47,7 +41,7 @@ pub use node::{
     ScrubStatus, SecretStep, StartError, StuckReplicas, UpgradeStatus,
 };
 pub use proto::requests;
-pub use replication_core::config::{Checkpoints, Config, Founder, Hints, Hold, Scrub, Timers};
+pub use replication_core::config::{Checkpoints, Config, Founder, Hints, Scrub, Timers};
 pub use replication_core::environment::{
     Environment, GroupThreads, Listening, Network, PeerTls, Secrets, Strangers, Tcp,
 };

@@ -17,7 +17,6 @@ mod progress;
 mod quorum;
 mod reconciler;
 mod recovery;
-mod released;
 mod replaceable;
 mod replicas;
 mod requests;
@@ -39,7 +38,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use capabilities::{Capability, DataFormat, Requirement};
+use capabilities::DataFormat;
 use parking_lot::Mutex;
 use replication_core::{
     api::{self, AlarmKind, AppliedChange, BoxFuture, Groups, Metadata, MetadataUnavailable},
@@ -181,6 +180,7 @@ impl Replication {
     /// reported. A client that is let in earlier would not find queues that exist.
     pub async fn caught_up(&self) {
         self.levels_known().await;
+        self.format_served().await;
         loop {
             if !self.0.recovery.is_ordered() && !self.0.is_behind() && self.0.host.meta.read().is_bootstrapped() {
                 self.0.has_caught_up.store(true, Ordering::Relaxed);
@@ -251,12 +251,12 @@ impl Metadata for Replication {
             let reply = metadata::Reply::Refused(metadata::Refusal::LimitReached(metadata::LimitReached::Disk));
             return Box::pin(async { Ok(AppliedChange { reply, spread: Box::pin(async {}) }) });
         }
-        let first = self.0.switch_due_before(&command).or_else(|| match &command {
+        let first = match &command {
             metadata::Command::DeclareQueue(declare) if declare.replicas.is_some() => {
                 self.0.host.members.record_command().map(metadata::Command::Cluster)
             }
             _ => None,
-        });
+        };
         let first = first.map(|first| meta.change(&first));
         let change = meta.change(&command);
         Box::pin(async move {
@@ -272,28 +272,8 @@ impl Metadata for Replication {
         self.0.host.meta.read()
     }
 
-    fn member_without(&self, requirement: Requirement) -> Option<String> {
-        self.0.host.member_without(requirement)
-    }
-
-    fn without_look_around(&self) -> Option<String> {
-        self.member_without(Capability::LookAround.requirement())
-    }
-
-    fn without_argon2id(&self) -> Option<String> {
-        self.member_without(Capability::Argon2id.requirement())
-    }
-
-    fn without_senders(&self) -> Option<String> {
-        self.member_without(Capability::Senders.requirement())
-    }
-
-    fn without_stream_format(&self) -> Option<String> {
-        self.member_without(Capability::StreamMachine.requirement())
-    }
-
-    fn without_format_4(&self) -> Option<String> {
-        self.member_without(Capability::LostMessages.requirement())
+    fn member_without(&self, format: DataFormat) -> Option<String> {
+        self.0.member_without(format)
     }
 }
 

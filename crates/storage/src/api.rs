@@ -8,7 +8,7 @@
 use std::{fmt, ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use types::GroupId;
 
 use crate::{
@@ -240,6 +240,11 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// When the disk fails.
     fn write_node_value(&self, name: &str, value: Bytes) -> Result<(), Error>;
 
+    /// Returns the format to which the store was raised.
+    fn format(&self) -> DataFormat {
+        DataFormat::default()
+    }
+
     /// Raises the store's format, so that versions that cannot read it do not open the store. Blocks until that is durable.
     /// A store that no other version opens has nothing to do.
     ///
@@ -247,24 +252,6 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// When the disk fails.
     fn raise_format(&self, _format: DataFormat) -> Result<(), Error> {
         Ok(())
-    }
-
-    /// Raises the store's format to 3.
-    ///
-    /// # Errors
-    /// When the disk fails.
-    #[deprecated(note = "use `raise_format`")]
-    fn mark_target_sets(&self) -> Result<(), Error> {
-        self.raise_format(Capability::TargetSets.format())
-    }
-
-    /// Raises the store's format to 4.
-    ///
-    /// # Errors
-    /// When the disk fails.
-    #[deprecated(note = "use `raise_format`")]
-    fn mark_format_4(&self) -> Result<(), Error> {
-        self.raise_format(Capability::LostMessages.format())
     }
 
     /// Reads about `max_bytes` of the logs, votes, checkpoints and node values, and checks their checksums. `from` is

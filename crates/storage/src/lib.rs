@@ -33,6 +33,7 @@ pub mod metrics;
 mod options;
 #[cfg(feature = "rocks")]
 mod rocks;
+mod rules;
 #[cfg(feature = "rocks")]
 mod seal_keys;
 #[cfg(feature = "rocks")]

@@ -33,7 +33,7 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-use capabilities::{Capability, DataFormat};
+use capabilities::{DataFormat, Feature};
 use parking_lot::Mutex;
 use rocksdb::Cache;
 
@@ -95,7 +95,7 @@ impl RocksStore {
         let cache = Cache::new_lru_cache(options.cache_bytes);
         let (disk, flush_size, format) = open::open(path.as_ref(), &options, &cache)?;
         let seal = Seal::update(&disk, &options.keys)?;
-        let format = if seal.is_some() { format.at_least(Capability::SealedStore.format()) } else { format };
+        let format = if seal.is_some() { format.at_least(crate::rules::Rule::SealedStore.format()) } else { format };
         let mut store = Self::without_threads(disk, seal, cache, &options);
         *store.format.get_mut() = format;
         let (disk, watch) = (Arc::clone(&store.disk), Arc::clone(&store.watch));
@@ -133,16 +133,6 @@ impl RocksStore {
             compacting: None,
             threads: Vec::new(),
         }
-    }
-
-    /// Raises the folder's format to 2: its messages may have stamps, and versions that cannot read these do not open
-    /// it. Blocks until that is durable.
-    ///
-    /// # Errors
-    /// When the disk fails.
-    #[deprecated(note = "use `LogStore::raise_format`")]
-    pub fn mark_stamped(&self) -> Result<(), Error> {
-        crate::LogStore::raise_format(self, Capability::Senders.format())
     }
 
     /// Sets how much memory the blocks of table files may take, at most [`Options::cache_bytes`]. Unit: bytes.

@@ -12,6 +12,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use capabilities::DataFormat;
 use parking_lot::Mutex;
 use types::GroupId;
 
@@ -55,6 +56,7 @@ struct SimDisk {
     /// What reads see: the durable state with all that is pending.
     written: State,
     pending: VecDeque<Op>,
+    format: DataFormat,
     fail_next_sync: bool,
     failure: Option<Error>,
 }
@@ -252,6 +254,16 @@ impl LogStore for SimStore {
 
     fn read_node_value(&self, name: &str) -> Result<Option<Bytes>, Error> {
         Ok(self.read(|state| state.node_value(&keys::node_value(name))))
+    }
+
+    fn format(&self) -> DataFormat {
+        self.disk.lock().format
+    }
+
+    fn raise_format(&self, format: DataFormat) -> Result<(), Error> {
+        let mut disk = self.disk.lock();
+        disk.format = disk.format.at_least(format);
+        Ok(())
     }
 
     fn write_node_value(&self, name: &str, value: Bytes) -> Result<(), Error> {

@@ -2,9 +2,9 @@
 
 use amqp_codec::BasicProperties;
 use bytes::{Bytes, BytesMut};
-use message::Layout;
+use message::Stored;
 use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
-use types::{BlobBuilder, MessageRecord, ShortStr, Timestamp};
+use types::{BlobBuilder, ShortStr, Timestamp};
 
 use crate::{ChunkHead, Entry, FrameError, Output, Published, Request, record, wire::size};
 
@@ -25,8 +25,8 @@ fn records_of(mut blob: BlobBuilder) -> Vec<Bytes> {
 }
 
 fn as_amqp(message: Bytes, sender: &[u8]) -> (BasicProperties, Bytes) {
-    let mut stored = MessageRecord::decode(stored(Entry::Single(message)).remove(0)).unwrap();
-    record::to_amqp(&mut stored, &ShortStr::from_static("s"), sender);
+    let stored = Stored::decode(stored(Entry::Single(message)).remove(0)).unwrap();
+    let stored = stored.to_amqp091(&ShortStr::from_static("s"), sender);
     (BasicProperties::decode(stored.properties).unwrap(), stored.body)
 }
 
@@ -37,26 +37,15 @@ fn deliver(offset: u64, records: &[Bytes], frame_max: u32) -> ((usize, u32), Byt
 }
 
 #[test]
-fn records_have_the_bytes_that_are_stored() {
-    let placeholder = &b"\x04amq.\0\x02\0\0\0\0\0"[..];
-    assert_eq!(stored(Entry::Single("m".into())), [&b"\x05amq.1\0\x02\0\0\0\0\0m"[..]]);
-    assert_eq!(stored(Entry::Compressed("z".into(), 2)), [placeholder, b"\x05amq.z\0\x02\0\0\0\0\0z"]);
-}
-
-#[test]
-fn both_layouts_are_delivered_alike() {
-    let entries = [Entry::Single(MESSAGE.into()), Entry::Compressed(BATCH.into(), 3), Entry::Single("plain".into())];
-    let [old, new] = [Layout::ReservedExchange, Layout::FormatByte].map(|layout| {
-        let (mut blob, mut sizes) = (BlobBuilder::default(), Vec::new());
-        for entry in entries.clone() {
-            let published = Published { id: 1, filter: Some("f".into()), entry };
-            record::store_as(layout, &published, &mut blob, &mut sizes, |push| push(b"stamp"));
-        }
-        assert_eq!(sizes, [size(MESSAGE.len()), 0, 0, size(BATCH.len()), 5]);
-        deliver(0, &records_of(blob), 4096)
-    });
-    assert_eq!(old, new);
-    assert!(new.0 == (5, 5) && new.1.ends_with(b"\0\0\0\x05plain"));
+fn records_of_data_format_2_are_delivered_like_new_ones() {
+    let old = [
+        &b"\x05amq.1\0\x02\0\0\0\0\0m"[..],
+        b"\x04amq.\0\x02\0\0\0\0\0",
+        b"\x05amq.z\0\x02\0\0\0\0\0\x90\0\x02\0\0\0\x20\0\0\0\x02gz",
+    ];
+    let new = [stored(Entry::Single("m".into())), stored(Entry::Compressed(old[2][13..].into(), 2))].concat();
+    let delivered = deliver(0, &new, 4096);
+    assert_eq!((delivered.0, &delivered), ((3, 3), &deliver(0, &old.map(Bytes::from_static), 4096)));
 }
 
 #[test]

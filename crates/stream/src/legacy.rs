@@ -119,16 +119,6 @@ impl Machine {
 }
 
 impl Stream {
-    /// Returns the value of the entry with this hash, whether it has a name or not.
-    pub fn value_by_hash(&self, hash: NameHash) -> Option<u64> {
-        self.entries.get_by_hash(hash)
-    }
-
-    /// Returns the number of entries and reserved hashes if this hash is not among them, else zero.
-    pub fn hashes_beside(&self, hash: NameHash) -> usize {
-        if self.entries.knows(hash) { 0 } else { self.entries.count() + self.entries.hashed.reserved.len() }
-    }
-
     /// Returns the members of the group with this hash, the oldest first, each with its claims. A member that has joined
     /// by name shows a claim while it holds the role, so that the others wait for it.
     pub fn claims_by_hash(&self, hash: NameHash) -> Vec<(ConsumerKey, u64)> {

@@ -273,7 +273,6 @@ fn compare_stream(host: &Host, id: QueueId, model: &Model) {
         for name in NAMES.map(name) {
             let hash = NameHash::of_entry(id, kind, &name);
             let value = model.row(hash).and_then(|row| row.value);
-            assert_eq!(stream.value_by_hash(hash), value);
             assert_eq!(machine.query(id, &Query::Entry { kind, name }), Answer::Entry { value, has_room: true });
         }
     }

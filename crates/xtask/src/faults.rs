@@ -7,11 +7,7 @@ use std::{
 
 use anyhow::Result;
 
-use crate::{
-    cargo, paths,
-    released::{self, Build},
-    shell,
-};
+use crate::{cargo, paths, shell};
 
 /// The manifest of the library that is loaded into nodes to make system calls fail. It is a workspace of its own, since
 /// it is no Rust library for others.
@@ -44,23 +40,11 @@ pub struct FaultsArgs {
     /// Binary of the last release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     old_binary: Option<PathBuf>,
-    /// Binary of the third release, from which nodes are upgraded; without it those scenarios are skipped
-    #[arg(long, value_name = "FILE")]
-    third_binary: Option<PathBuf>,
-    /// Binary of the second release, from which nodes are upgraded; without it those scenarios are skipped
-    #[arg(long, value_name = "FILE")]
-    second_binary: Option<PathBuf>,
-    /// Binary of the first release, from which nodes are upgraded; without it those scenarios are skipped
-    #[arg(long, value_name = "FILE")]
-    first_binary: Option<PathBuf>,
-    /// Builds the releases for which no binary is given from git's history, unoptimised and once per machine
-    #[arg(long)]
-    releases: bool,
     /// Times without confirms are told, but not held against the bounds: others may use the machine meanwhile
     #[arg(long)]
     untimed: bool,
     /// TLS for clients and between nodes
-    #[arg(long, conflicts_with_all = ["old_binary", "third_binary", "second_binary", "first_binary", "releases"])]
+    #[arg(long, conflicts_with = "old_binary")]
     tls: bool,
 }
 
@@ -72,8 +56,6 @@ const FULL_SECONDS: u64 = 25;
 const TEST_SEED: u64 = 1;
 /// The scenarios whose quick ones are in the first level of the tests.
 const PARTITIONS_AND_KILLS: [&str; 4] = ["S1", "S4", "S8", "S10"];
-/// The scenarios that start from `--old-binary`.
-const FROM_LAST_RELEASE: [&str; 3] = ["S21-upgrade", "S33-last", "S34-last"];
 
 /// Runs the part that every change must pass, with the binaries that are built: some scenarios, a few seconds each. The
 /// time without confirms is reported and not judged, since other tests share the machine.
@@ -107,15 +89,11 @@ pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
     start(root, &FaultsArgs { scenario: vec!["S21-upgrade".to_owned()], old_binary: Some(old_binary), ..untimed() })
 }
 
-/// Runs all scenarios with their time bounds, and the repair sweep, with the binaries that are built. It builds the earlier releases on demand.
+/// Runs all scenarios with their time bounds, and the repair sweep, with the binaries that are built.
 pub(crate) fn full(root: &Path, old_binary: PathBuf) -> Result<()> {
     let old_binary = Some(old_binary);
-    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, releases: true, ..untimed() })?;
-    sweep_repairs(root, &[])?;
-    // The fourth release has no flag of its own, and takes the place of the last.
-    let Some(fourth) = released::broker(root, released::FOURTH, Build::Unoptimised)? else { return Ok(()) };
-    let scenario = FROM_LAST_RELEASE.map(str::to_owned).into();
-    start(root, &FaultsArgs { seconds: FULL_SECONDS, scenario, old_binary: Some(fourth), ..untimed() })
+    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, ..untimed() })?;
+    sweep_repairs(root, &[])
 }
 
 fn untimed() -> FaultsArgs {
@@ -161,19 +139,8 @@ fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
     command.args(["--seed", &args.seed.to_string(), "--seconds", &args.seconds.to_string()]);
     command.args(args.scenario.iter().flat_map(|name| ["--scenario", name]));
     command.args(args.except.iter().flat_map(|name| ["--except", name]));
-    for (flag, given, commit) in [
-        ("--old-binary", &args.old_binary, released::LAST),
-        ("--third-binary", &args.third_binary, released::THIRD),
-        ("--second-binary", &args.second_binary, released::SECOND),
-        ("--first-binary", &args.first_binary, released::FIRST),
-    ] {
-        let binary = match given {
-            None if args.releases => released::broker(root, commit, Build::Unoptimised)?,
-            _ => given.clone(),
-        };
-        if let Some(binary) = binary {
-            command.arg(flag).arg(binary);
-        }
+    if let Some(binary) = &args.old_binary {
+        command.arg("--old-binary").arg(binary);
     }
     for (flag, is_set) in
         [("--list", args.list), ("--quick", args.quick), ("--untimed", args.untimed), ("--tls", args.tls)]

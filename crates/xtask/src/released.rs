@@ -1,6 +1,4 @@
-//! The releases, which tests of upgrades and of compatibility compare with.
-
-pub(crate) mod clients;
+//! The last release, from which tests upgrade.
 
 use std::{
     fs,
@@ -10,20 +8,10 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use crate::{cargo, paths, shell, tools};
+use crate::{cargo, paths, shell};
 
 /// The commit of the last release, which has data format 5.
 pub(crate) const LAST: &str = "9115acda";
-/// The commit of the fourth release, which has data format 4.
-pub(crate) const FOURTH: &str = "898aa8d8";
-/// The commit of the third release, which has data format 3.
-pub(crate) const THIRD: &str = "97f88e88";
-/// The commit of the second release, which has data format 2.
-pub(crate) const SECOND: &str = "60261bd";
-/// The commit of the first release, which has data format 1.
-pub(crate) const FIRST: &str = "f244fda";
-/// The crates whose Rust API is stable.
-const LIBRARIES: [&str; 6] = ["types", "amqp-codec", "amqp-connection", "stream-codec", "routing", "patterns"];
 
 /// How a release's broker is compiled.
 #[derive(Clone, Copy)]
@@ -69,13 +57,13 @@ pub(crate) fn broker(root: &Path, commit: &str, build: Build) -> Result<Option<P
     }
     let Some(sources) = sources(root, commit)? else { return Ok(None) };
     println!("building {commit}, once on this machine");
-    compile(root, &sources, cargo::BROKER, build)?;
+    compile(root, &sources, build)?;
     cargo::copy_executable(&paths::target()?.join("debug").join(cargo::BROKER), &broker)?;
     Ok(Some(broker))
 }
 
-/// Compiles a program of a release into the shared target folder.
-fn compile(root: &Path, sources: &Path, program: &str, build: Build) -> Result<()> {
+/// Compiles the broker of a release into the shared target folder.
+fn compile(root: &Path, sources: &Path, build: Build) -> Result<()> {
     // With today's profiles, versions and flags, most dependencies are compiled already.
     let read =
         |folder: &Path, file| fs::read_to_string(folder.join(file)).with_context(|| format!("cannot read {file}"));
@@ -83,22 +71,11 @@ fn compile(root: &Path, sources: &Path, program: &str, build: Build) -> Result<(
     fs::write(sources.join(manifest), with_profiles_of(&read(sources, manifest)?, &read(root, manifest)?)?)?;
     fs::write(sources.join(lock), with_openraft_of(&read(root, lock)?, &read(sources, lock)?))?;
     fs::write(sources.join(config), read(root, config)?)?;
-    let mut command = cargo::command(root, &["build", "--bin", program])?;
+    let mut command = cargo::command(root, &["build", "--bin", cargo::BROKER])?;
     // The release's crates have the same names and relative paths as today's, and some the same versions. Cargo keeps apart what each
     // wrapper builds, including the output of build scripts, which other settings of the profile would not.
     command.env("RUSTC_WORKSPACE_WRAPPER", "env");
     shell::run(command.args(build.arguments()).current_dir(sources))
-}
-
-/// Checks that programs written against the library crates of the last two releases still compile.
-pub(crate) fn check_rust_api(root: &Path) -> Result<()> {
-    for commit in [LAST, FOURTH] {
-        let Some(sources) = sources(root, commit)? else { continue };
-        let mut check = cargo::command(root, &["semver-checks", "--release-type", "minor", "--baseline-root"])?;
-        check.arg(sources).args(LIBRARIES.iter().flat_map(|name| ["--package", name]));
-        shell::run(check.env("PATH", tools::SEMVER_CHECKS.search_path(root)?))?;
-    }
-    Ok(())
 }
 
 fn folder(commit: &str) -> Result<PathBuf> {

@@ -22,8 +22,6 @@ pub(crate) struct Tool {
 pub(crate) const DEB: Tool = Tool { name: "cargo-deb", version: "3.8.0" };
 /// Checks dependencies.
 pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.22.3" };
-/// Compares the API of a crate with that of a release.
-pub(crate) const SEMVER_CHECKS: Tool = Tool { name: "cargo-semver-checks", version: "0.51.0" };
 
 impl Tool {
     /// Installs the program if it is missing, and returns its path.

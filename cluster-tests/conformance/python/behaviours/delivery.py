@@ -278,9 +278,9 @@ def delivery_count(t):
     expect(counts, [None, 1, 2], "x-delivery-count")
 
 
-@once("a classic queue adds no x-delivery-count to a message of Watermill")
-def watermill(t):
-    queue, headers = t.queue(), {"_watermill_message_uuid": "1"}
+@once("a classic queue adds no x-delivery-count")
+def no_delivery_count(t):
+    queue, headers = t.queue(), {"own": "1"}
     t.send(queue, 1, headers=headers)
     t.con.basic_reject(t.get(queue, ack=False).tag, requeue=True)
     expect(t.get(queue).headers, headers, "headers")

@@ -34,15 +34,13 @@ impl Verifier {
         Ok(Verifier(keys))
     }
 
-    /// Checks that the cluster has signed this delivery from that queue. Its sender must be the run's user, or may be
-    /// unknown unless `requires_sender`.
+    /// Checks that the cluster has signed this delivery from that queue. Its sender must be the run's user.
     pub(crate) fn verify(
         &self,
         queue: &str,
         deliver: &basic::Deliver,
         properties: &BasicProperties,
         body: &[u8],
-        requires_sender: bool,
     ) -> Result<()> {
         let mut headers = Headers::new();
         for (name, value) in properties.headers.iter().flat_map(|table| &table.0) {
@@ -62,7 +60,7 @@ impl Verifier {
         }
         ensure!(claims["root"] == URL_SAFE_NO_PAD.encode(node), "the message is not the one that was signed");
         let sender = headers.get("x-sender").and_then(|sender| sender.as_str());
-        ensure!(sender == Some(USER) || (sender.is_none() && !requires_sender), "its sender is {sender:?}");
+        ensure!(sender == Some(USER), "its sender is {sender:?}");
         Ok(())
     }
 
@@ -165,7 +163,7 @@ mod tests {
             BasicProperties { headers: Some(headers), delivery_mode: Some(2), ..BasicProperties::default() };
         let deliver = basic::Deliver { routing_key: ShortStr::from_static("s"), ..basic::Deliver::default() };
         let verifier = Verifier::new(&json!({"keys": [{"kid": "af29d1943ca5", "x": key}]})).unwrap();
-        let verified = verifier.verify(queue, &deliver, &properties, body.as_bytes(), true);
+        let verified = verifier.verify(queue, &deliver, &properties, body.as_bytes());
         verified.map_or_else(|error| error.to_string(), |()| "valid".to_owned())
     }
 

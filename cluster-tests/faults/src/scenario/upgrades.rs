@@ -1,6 +1,5 @@
-//! S21 and S33: the cluster of a release is upgraded node by node under load, and switches to the newest data format.
-//! Beside the usual clients it has definitions, a backlog, and a stream with clients of both protocols. From the third
-//! release on, it also has MQTT clients and a shovel.
+//! S21 and S33: the cluster of the last release is upgraded node by node under load, and switches to the newest data format.
+//! Beside the usual clients it has definitions, a backlog, a stream with clients of both protocols, MQTT clients and a shovel.
 
 mod backlog;
 mod shovel;
@@ -12,14 +11,14 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use self::{backlog::Backlog, shovel::Shovel};
-use super::{Release, Scenario, bounds};
+use super::{Scenario, bounds};
 use crate::{
     check::{definitions, signatures::Verifier},
     host::Need,
     mqtt::Mqtt,
     stage::Stage,
-    streams::{STREAM, Signed, Streams},
-    world::{Hold, Version, World},
+    streams::{STREAM, Streams},
+    world::{Version, World},
 };
 
 pub(super) const WITH_DOWNGRADE: Scenario = Scenario::new(
@@ -28,31 +27,13 @@ pub(super) const WITH_DOWNGRADE: Scenario = Scenario::new(
     Need::Processes,
     with_full_downgrade,
 )
-.upgrading(Release::Last);
-pub(super) const HELD_AT_THIRD: Scenario = held(
-    "S21-third",
-    "a rolling upgrade from the third release, a downgrade of one node, and an upgrade again",
-    Release::Third,
-);
-pub(super) const HELD_AT_SECOND: Scenario = held("S21-second", "the same from the second release", Release::Second);
-pub(super) const HELD_BY_SENDERS: Scenario = Scenario {
-    run: |stage| with_downgrade(stage, Hold::Senders),
-    ..held("S21-senders", "the same, held by senders.record", Release::Second)
-};
-pub(super) const HELD_AT_FIRST: Scenario = held("S21-first", "the same from the first release", Release::First);
+.upgrading();
 pub(super) const FROM_LAST: Scenario =
-    restarted("S33-last", "an upgrade from the last release, and restarts", Release::Last);
-pub(super) const FROM_THIRD: Scenario =
-    restarted("S33-third", "an upgrade from the third release, and restarts", Release::Third);
-pub(super) const FROM_SECOND: Scenario =
-    restarted("S33-second", "an upgrade from the second release, and restarts", Release::Second);
-pub(super) const FROM_FIRST: Scenario =
-    restarted("S33-first", "an upgrade from the first release, and restarts", Release::First);
+    Scenario::new("S33-last", "an upgrade from the last release, and restarts", Need::Processes, with_restarts)
+        .upgrading();
 
 /// The data format of the tested version.
 pub(crate) const DATA_FORMAT: u64 = 6;
-/// The first format in which the cluster stores a hold. Before it, the settings of a node have it.
-const STORED_HOLD_FORMAT: u64 = 5;
 /// How long the nodes may take to switch the format.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long S33 stays in each state of the cluster. Every stream client reconnects in that time.
@@ -60,34 +41,18 @@ const DWELL: Duration = Duration::from_secs(3);
 const USER: &str = "app";
 const PASSWORD: &str = "s3cret";
 
-const fn held(id: &'static str, title: &'static str, release: Release) -> Scenario {
-    Scenario::new(id, title, Need::Processes, |stage| with_downgrade(stage, Hold::Upgrade)).upgrading(release)
-}
-
-const fn restarted(id: &'static str, title: &'static str, release: Release) -> Scenario {
-    Scenario::new(id, title, Need::Processes, with_restarts).upgrading(release)
-}
-
 /// Upgrades all nodes while the upgrade is held, and downgrades them all. A second round is finished through the API.
 /// After that, the release must refuse a node's data, and the cluster must refuse strangers.
 fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
-    // Only the last release is built optimised, so only this scenario has a bound.
     let bound = Some(bounds::HAND_OVER);
-    let mut upgrade = Upgrade::begin(stage, true)?;
-    let (first, second): (&[usize], &[usize]) = if upgrade.old_format >= STORED_HOLD_FORMAT {
-        stage.world.api(1).hold_upgrade().context("cannot hold the upgrade")?;
-        (&[], &[])
-    } else {
-        (&[1], &[3])
-    };
-    stage.world.hold_upgrade(first, Hold::Upgrade);
+    let mut upgrade = Upgrade::begin(stage)?;
+    stage.world.api(1).hold_upgrade().context("cannot hold the upgrade")?;
     upgrade.restart_each(stage, Version::New, bound)?;
-    upgrade.wait_for_hold(stage, first)?;
+    upgrade.wait_for_hold(stage)?;
     upgrade.restart_each(stage, Version::Old, bound)?;
     upgrade.ensure_old_format(stage)?;
-    stage.world.hold_upgrade(second, Hold::Upgrade);
     upgrade.restart_each(stage, Version::New, bound)?;
-    upgrade.wait_for_hold(stage, second)?;
+    upgrade.wait_for_hold(stage)?;
     stage.world.api(1).finish_upgrade().context("cannot finish the upgrade")?;
     upgrade.wait_for_switch(stage)?;
     stage.fault("node2 is refused by the old version, and gets the new one".to_owned(), bound, |stage| {
@@ -106,26 +71,11 @@ fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
     upgrade.finish(stage)
 }
 
-/// Upgrades all nodes while they keep their data format, and downgrades one. A second round switches the format.
-fn with_downgrade(stage: &mut Stage, hold: Hold) -> Result<()> {
-    let all = stage.world.all();
-    let mut upgrade = Upgrade::begin(stage, hold != Hold::Senders)?;
-    stage.world.hold_upgrade(&all, hold);
-    upgrade.restart_each(stage, Version::New, None)?;
-    upgrade.wait_for_hold(stage, &all)?;
-    upgrade.restart(stage, all[0], Version::Old, None)?;
-    upgrade.ensure_old_format(stage)?;
-    stage.world.hold_upgrade(&[], hold);
-    upgrade.restart_each(stage, Version::New, None)?;
-    upgrade.wait_for_switch(stage)?;
-    upgrade.finish(stage)
-}
-
 /// Upgrades with default settings. Then all nodes are killed, so that they replay the switch from their logs, and
 /// restarted one by one, so that they load checkpoints in the new format.
 fn with_restarts(stage: &mut Stage) -> Result<()> {
     let all = stage.world.all();
-    let mut upgrade = Upgrade::begin(stage, true)?;
+    let mut upgrade = Upgrade::begin(stage)?;
     for node in &all {
         stage.work_for(DWELL);
         upgrade.ensure_old_format(stage)?;
@@ -146,19 +96,16 @@ struct Upgrade {
     old_format: u64,
     definitions: Value,
     backlog: Backlog,
-    /// The signing keys and the stream's clients. The first release has neither, so they come with the switch.
-    senders: Option<(Verifier, Streams)>,
-    /// The MQTT clients and the shovel, if the release has them.
-    newer_clients: Option<(Mqtt, Shovel)>,
-    /// Set if nodes record senders whenever the cluster has a key.
-    records_senders: bool,
+    verifier: Verifier,
+    streams: Streams,
+    mqtt: Mqtt,
+    shovel: Shovel,
     steps: u64,
 }
 
 impl Upgrade {
     /// Fills the cluster of the release.
-    fn begin(stage: &mut Stage, records_senders: bool) -> Result<Self> {
-        let release = stage.upgrades_from.context("the scenario names no release")?;
+    fn begin(stage: &mut Stage) -> Result<Self> {
         let api = stage.world.api(1);
         api.put("/api/vhosts/shop", &json!({}))?;
         api.put(&format!("/api/users/{USER}"), &json!({"password": PASSWORD, "tags": "monitoring"}))?;
@@ -166,16 +113,11 @@ impl Upgrade {
         let policy = json!({"pattern": "^kept$", "apply-to": "queues", "definition": {"message-ttl": 3_600_000}});
         api.put("/api/policies/%2F/ttl", &policy)?;
         let backlog = Backlog::declare(stage.world.amqp(1))?;
-        let senders = if release == Release::First { None } else { Some(start_streams(stage, records_senders)?) };
+        let (verifier, streams) = start_streams(stage)?;
         let definitions = api.definitions()?;
-        let newer_clients = if release.has_newer_clients() {
-            Some((Mqtt::start(&stage.world)?, Shovel::declare(stage)?))
-        } else {
-            None
-        };
-        let old_format = release.data_format().map_or_else(|| api.data_format(), Ok)?;
-        let mut upgrade =
-            Upgrade { old_format, definitions, backlog, senders, newer_clients, records_senders, steps: 0 };
+        let (mqtt, shovel) = (Mqtt::start(&stage.world)?, Shovel::declare(stage)?);
+        let old_format = api.data_format()?;
+        let mut upgrade = Upgrade { old_format, definitions, backlog, verifier, streams, mqtt, shovel, steps: 0 };
         upgrade.step(stage)?;
         Ok(upgrade)
     }
@@ -195,23 +137,18 @@ impl Upgrade {
     }
 
     fn disturb(&self, node: usize) {
-        self.senders.iter().for_each(|(_, streams)| streams.disturb(node));
+        self.streams.disturb(node);
     }
 
     /// Checks that all clients work in the cluster's current state, and stores data through each node.
     fn step(&mut self, stage: &mut Stage) -> Result<()> {
-        if let Some((_, streams)) = &self.senders {
-            streams.wait_for_progress(stage)?;
-            streams.store_names(self.steps)?;
-        }
-        if let Some((mqtt, shovel)) = &mut self.newer_clients {
-            mqtt.go_home();
-            mqtt.wait_for_progress(stage)?;
-            shovel.step(stage)?;
-        }
-        let has_sender = self.senders.is_some() && (self.records_senders || self.steps == 0);
+        self.streams.wait_for_progress(stage)?;
+        self.streams.store_names(self.steps)?;
+        self.mqtt.go_home();
+        self.mqtt.wait_for_progress(stage)?;
+        self.shovel.step(stage)?;
         for node in stage.world.all() {
-            self.backlog.publish(stage.world.amqp(node), has_sender)?;
+            self.backlog.publish(stage.world.amqp(node))?;
         }
         self.steps += 1;
         Ok(())
@@ -225,18 +162,17 @@ impl Upgrade {
         Ok(())
     }
 
-    /// Waits until every node reports that all are upgraded, and that just these hold the upgrade, or if none, a stored hold.
-    fn wait_for_hold(&self, stage: &mut Stage, holders: &[usize]) -> Result<()> {
+    /// Waits until every node reports that all are upgraded, and that the upgrade is held.
+    fn wait_for_hold(&self, stage: &mut Stage) -> Result<()> {
         let node = |node: usize| {
             json!({
                 "name": format!("node{node}"), "latest_data_format": DATA_FORMAT, "running": true,
-                "holds_upgrade": holders.contains(&node),
             })
         };
         let nodes: Vec<_> = stage.world.all().into_iter().map(node).collect();
         let expected = json!({
             "state": "held", "data_format": self.old_format, "latest_data_format": DATA_FORMAT,
-            "hold": holders.is_empty(), "nodes": nodes,
+            "hold": true, "nodes": nodes,
         });
         wait_for_status(stage, &expected)?;
         self.ensure_old_format(stage)
@@ -248,31 +184,25 @@ impl Upgrade {
         let is_done = stage.wait(SWITCH_TIMEOUT, |stage| all.iter().all(|node| has_switched(stage, *node)));
         ensure!(is_done, "the nodes do not switch to data format {DATA_FORMAT}");
         wait_for_status(stage, &json!({"state": "finished", "data_format": DATA_FORMAT}))?;
-        if self.senders.is_none() {
-            self.senders = Some(start_streams(stage, self.records_senders)?);
-        }
         self.step(stage)
     }
 
     /// Checks that everything is there.
     fn finish(self, stage: &mut Stage) -> Result<()> {
-        let (verifier, streams) = self.senders.context("the cluster has not switched its format")?;
-        streams.finish(stage)?;
-        if let Some((mqtt, shovel)) = self.newer_clients {
-            mqtt.finish(stage)?;
-            shovel.check(stage)?;
-        }
+        self.streams.finish(stage)?;
+        self.mqtt.finish(stage)?;
+        self.shovel.check(stage)?;
         for node in stage.world.all() {
             let api = stage.world.api(node);
             stage.findings.extend(definitions::compare(&self.definitions, node, &api.definitions()?));
             api.log_in(USER, PASSWORD).with_context(|| format!("{USER} cannot log in at node{node}"))?;
         }
-        self.backlog.check(stage.world.amqp(1), &verifier)
+        self.backlog.check(stage.world.amqp(1), &self.verifier)
     }
 }
 
 /// Waits until all nodes have the signing key, and starts the clients of a stream whose deliveries are signed.
-fn start_streams(stage: &mut Stage, requires_sender: bool) -> Result<(Verifier, Streams)> {
+fn start_streams(stage: &mut Stage) -> Result<(Verifier, Streams)> {
     let keys = |stage: &Stage, node: usize| Verifier::new(&stage.world.api(node).signing_keys()?);
     let all = stage.world.all();
     let has_key = stage.wait(SWITCH_TIMEOUT, |stage| all.iter().all(|node| keys(stage, *node).is_ok()));
@@ -281,7 +211,7 @@ fn start_streams(stage: &mut Stage, requires_sender: bool) -> Result<(Verifier, 
     let definition = json!({"sender-identity": "signed"});
     let policy = json!({"pattern": format!("^{STREAM}$"), "apply-to": "queues", "definition": definition});
     stage.world.api(1).put("/api/policies/%2F/signed", &policy)?;
-    let streams = Streams::start(&stage.world, Some(Signed { verifier: verifier.clone(), requires_sender }))?;
+    let streams = Streams::start(&stage.world, Some(verifier.clone()))?;
     Ok((verifier, streams))
 }
 

@@ -7,7 +7,7 @@ use anyhow::{Result, bail, ensure};
 use test_streams::Oracle;
 use types::FieldValue;
 
-use super::{PAUSE, STREAM, Shared, Signed, TIMEOUT, until_done};
+use super::{PAUSE, STREAM, Shared, TIMEOUT, until_done};
 use crate::amqp::{Client, Incoming, table};
 
 /// Declares the stream, and returns the number of its messages.
@@ -50,8 +50,8 @@ pub(super) fn read(shared: &Shared, node: usize, reader: &str, goes_on: &dyn Fn(
             Some(offset) => shared.oracle.read(reader, offset, &String::from_utf8_lossy(&body)),
             None => shared.add_finding("a delivery has no offset", format!("{reader}: {properties:?}")),
         }
-        if let Some(Signed { verifier, requires_sender }) = &shared.signed
-            && let Err(error) = verifier.verify(STREAM, &deliver, &properties, &body, *requires_sender)
+        if let Some(verifier) = &shared.signed
+            && let Err(error) = verifier.verify(STREAM, &deliver, &properties, &body)
         {
             shared.add_finding("a signature does not verify", format!("{reader} at {offset:?}: {error:#}"));
         }

@@ -15,7 +15,7 @@ use xtask::{cluster::STATE_HOME, process, shell};
 use crate::{host::Need, secure};
 
 use super::{
-    Hold, Shape, Variables,
+    Shape, Variables,
     disk::Disk,
     net,
     shim::{self, Shim},
@@ -52,8 +52,6 @@ pub(super) struct Node {
     pub peer: String,
     pub disk: Option<Disk>,
     pub shim: Option<Shim>,
-    /// Keeps the node's data in the format that earlier versions read.
-    pub hold: Option<Hold>,
     pub variables: Variables,
     /// Nodes of a release have none: they agree on one when they are upgraded.
     pub secret: Option<String>,
@@ -85,7 +83,6 @@ impl Node {
             peer,
             disk: None,
             shim: None,
-            hold: None,
             variables: shape.variables,
             secret: shape.old_binary.is_none().then(|| SECRET.to_owned()),
             process: Mutex::new(None),
@@ -162,11 +159,6 @@ impl Node {
         // As on machines of their own, the nodes share no state directory.
         command.env(STATE_HOME, &self.folder);
         command.envs(self.secret.iter().map(|secret| ("QUORATE_CLUSTER_SECRET", secret)));
-        // Variables, since earlier versions refuse these keys in a file.
-        command.envs(self.hold.map(|hold| match hold {
-            Hold::Upgrade => ("QUORATE_CLUSTER_HOLD_UPGRADE", "true"),
-            Hold::Senders => ("QUORATE_SENDERS_RECORD", "false"),
-        }));
         command.envs(self.stream.map(|address| ("QUORATE_LISTEN_STREAM", address.to_string())));
         let mqtt = if secure::folder().is_some() { "QUORATE_LISTEN_MQTTS" } else { "QUORATE_LISTEN_MQTT" };
         command.envs(self.mqtt.map(|address| (mqtt, address.to_string())));

@@ -2,7 +2,7 @@
 
 use amqp_codec::BasicProperties;
 use bytes::BytesMut;
-use message::{Layout, Stored};
+use message::Stored;
 use stream_codec::{ChunkHead, Output, Published, Request, record};
 use types::{BlobBuilder, ShortStr, Timestamp};
 
@@ -11,16 +11,14 @@ pub fn stream_frames(data: &[u8]) {
     let mut input = BytesMut::from(data);
     while let Ok(Some(request)) = Request::take(&mut input, 4096) {
         if let Request::Publish { entries, .. } = request {
-            for layout in [Layout::ReservedExchange, Layout::FormatByte] {
-                entries.iter().for_each(|published| pass_on(layout, published));
-            }
+            entries.iter().for_each(pass_on);
         }
     }
 }
 
-fn pass_on(layout: Layout, published: &Published) {
+fn pass_on(published: &Published) {
     let mut blob = BlobBuilder::default();
-    record::store_as(layout, published, &mut blob, &mut Vec::new(), |push| push(b""));
+    record::store(published, &mut blob, &mut Vec::new(), |push| push(b""));
     let blob = blob.finish();
     let records: Vec<_> = (0..blob.slot_count()).map(|slot| blob.record(slot).expect("it was stored")).collect();
     let head = ChunkHead { subscription: 0, offset: 0, time: Timestamp(0), last_chunk: None };

@@ -4,7 +4,7 @@
 use std::mem::ManuallyDrop;
 
 use amqp_codec::methods::{Method, basic, queue};
-use capabilities::Capability;
+use capabilities::DataFormat;
 use tokio::time::sleep;
 use types::FieldTable;
 
@@ -21,7 +21,7 @@ const MESSAGES: u64 = 300;
 pub(super) async fn run(mut agent: Agent) {
     while agent.world.phase() == Phase::Work {
         sleep(AGAIN).await;
-        if agent.has_metadata(|metadata| metadata.has(Capability::BoundedCommands)) {
+        if agent.has_metadata(|metadata| metadata.has(DataFormat::V5)) {
             // A killed process runs no destructor. This one would start a task, to delete the exclusive queue.
             let mut client = ManuallyDrop::new(agent.connect().await);
             let hoarded = hoard(&agent, &mut client).await;

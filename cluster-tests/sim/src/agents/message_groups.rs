@@ -6,14 +6,9 @@ mod publisher;
 
 use std::time::Duration;
 
-use capabilities::Capability;
-use replication::Metadata;
-use tokio::{
-    task::spawn_local,
-    time::{Instant, sleep},
-};
+use tokio::{task::spawn_local, time::Instant};
 
-use super::{AGAIN, Agent};
+use super::Agent;
 use crate::message_groups::{DRAINING_SELECTORS, QUEUES};
 
 pub(super) fn start(agent: impl Fn() -> Agent) {
@@ -23,17 +18,6 @@ pub(super) fn start(agent: impl Fn() -> Agent) {
         for selector in DRAINING_SELECTORS {
             spawn_local(consumer::run(agent(), queue, selector));
         }
-    }
-}
-
-/// Waits for data format 4, before which a queue ignores its groups.
-async fn wait_for_format(agent: &Agent) {
-    while !agent
-        .world
-        .running(agent.at)
-        .is_some_and(|running| running.replication.read().has(Capability::MessageGroups))
-    {
-        sleep(AGAIN).await;
     }
 }
 

@@ -5,13 +5,9 @@ mod amqp;
 
 use std::{sync::Arc, time::Duration};
 
-use capabilities::Capability;
-use metadata::{Command, PutGlobalParameter, senders::KEY_PREFIX};
 use rand::{RngExt, seq::IndexedRandom};
-use replication::Metadata;
 use test_streams::{Client, Error, Workload};
 use tokio::{task::spawn_local, time::sleep};
-use types::ShortStr;
 
 use super::{AGAIN, Agent};
 use crate::{
@@ -42,15 +38,6 @@ async fn set_up(mut agent: Agent, plan: StreamsPlan) {
     let world = Arc::clone(&agent.world);
     let Some(running) = world.running(agent.at) else { return };
     let replication = running.replication;
-    // In a cluster without a signing key, the first stream would switch the format.
-    while plan.switch_at.is_some() && !agent.has_metadata(metadata::Machine::uses_senders) {
-        let name = ShortStr::from_bytes([KEY_PREFIX, b"sim"].concat().into()).expect("the name is short");
-        let key = PutGlobalParameter { name, value: "{}".to_owned() };
-        if replication.propose(Command::PutGlobalParameter(key)).await.is_err() {
-            agent.event(format_args!("cannot store a signing key"));
-        }
-        sleep(AGAIN).await;
-    }
     for stream in &world.streams.all {
         while !agent.knows(stream) {
             let mut client = agent.connect().await;
@@ -107,7 +94,7 @@ async fn consume_in_group(mut agent: Agent, stream: usize) {
 async fn audit(mut agent: Agent) {
     let (world, node) = (Arc::clone(&agent.world), agent.at);
     let is_quiet = || world.phase() == Phase::Drain && world.publishing() == 0;
-    while !(is_quiet() && agent.has_metadata(|machine| machine.has(Capability::StreamMachine))) {
+    while !is_quiet() {
         sleep(AGAIN).await;
     }
     let auditor = format!("the auditor of {}", name(node));

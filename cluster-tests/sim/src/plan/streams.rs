@@ -15,7 +15,7 @@ const ONE_IN: u64 = 5;
 pub(crate) struct StreamsPlan {
     /// The retention of each stream.
     pub(crate) retention: [Retention; 2],
-    /// The time at which a cluster that begins with data format 2 switches to the newest; `None` if it begins with that.
+    /// The time at which a cluster that begins with the previous data format switches to the newest; `None` if it begins with that.
     pub(crate) switch_at: Option<Duration>,
 }
 

@@ -1,6 +1,6 @@
 //! What operators do to queues: the same steps as a client's, from outside any connection.
 
-use capabilities::{Capability, Missing};
+use capabilities::Missing;
 use metadata::{ConnectionId, DeclareQueue, Reply as MetadataReply};
 use queue::{Command, Reply};
 use replication::Answer;
@@ -92,13 +92,6 @@ impl Broker {
         self.check_policies_of_senders(&command)?;
         if let metadata::Command::DeleteVhost { .. } = command {
             self.require_majority(GroupId::META)?;
-        }
-        let clears_quota = command.quota().is_some_and(|(_, value)| value.is_none());
-        if clears_quota && !self.read_metadata().has(Capability::Quotas) {
-            return Ok(MetadataReply::Done(metadata::Change::Unchanged));
-        }
-        for capability in command.capabilities() {
-            self.require(capability)?;
         }
         let follow = Follow::of(self.services.backend(), &mut command);
         if let Some(creator) = creator {
@@ -215,9 +208,8 @@ impl Broker {
     /// Has a queue forget its deduplication keys, so that it takes their messages again.
     ///
     /// # Errors
-    /// Before data format 5, or when no majority answers.
+    /// When no majority answers.
     pub async fn forget_keys(&self, queue: QueueId) -> Result<(), AdminError> {
-        self.require(Capability::ForgetKeys)?;
         let Some((group, _)) = self.place_of(queue) else { return Ok(()) };
         self.ask_once(group, vec![Command::ForgetKeys { queue }]).await.map(drop)
     }

@@ -1,6 +1,5 @@
 //! Lets operators list and end the sessions of client ids, and read and delete retained messages.
 
-use capabilities::Capability;
 use message::Stored;
 use metadata::{
     STATE_QUEUE,
@@ -33,7 +32,7 @@ impl Broker {
     /// Returns up to `limit` sessions whose client ids contain `part`, from an id on.
     ///
     /// # Errors
-    /// Before data format 4, or when no majority answers.
+    /// When no majority answers.
     pub async fn client_sessions(
         &self,
         vhost: &ShortStr,
@@ -58,7 +57,7 @@ impl Broker {
     /// Returns the session of a client id. An imported one is not known before its first connection.
     ///
     /// # Errors
-    /// Before data format 4, or when no majority answers.
+    /// When no majority answers.
     pub async fn client_session(&self, vhost: &ShortStr, id: &ShortStr) -> Result<Option<ClientInfo>, AdminError> {
         let page = self.client_sessions(vhost, id.clone(), &ShortStr::EMPTY, 1).await?;
         Ok(page.clients.into_iter().find(|client| client.id == *id))
@@ -67,7 +66,7 @@ impl Broker {
     /// Closes the connection of a client id, if it has one. Its will is published.
     ///
     /// # Errors
-    /// Before data format 4, or when no majority answers.
+    /// When no majority answers.
     pub async fn disconnect_client_id(&self, vhost: &ShortStr, id: &ShortStr) -> Result<(), AdminError> {
         self.ask_state(vhost, KeyedCommand::Disconnect { id: id.clone(), discards: false }).await.map(drop)
     }
@@ -75,7 +74,7 @@ impl Broker {
     /// Does so, and deletes its session with its subscriptions and messages. Returns whether there was one.
     ///
     /// # Errors
-    /// Before data format 4, or when no majority answers. It can be repeated then.
+    /// When no majority answers. It can be repeated then.
     pub async fn discard_session(&self, vhost: &ShortStr, id: &ShortStr) -> Result<bool, AdminError> {
         let session = self.client_session(vhost, id).await?;
         // Found first, since the client may be back with a new session at once.
@@ -97,7 +96,7 @@ impl Broker {
     /// Returns the next retained messages that match a binding key, from a routing key on: at least one, if there is any.
     ///
     /// # Errors
-    /// Before data format 4, when no majority answers, or when a body is not repaired in time.
+    /// When no majority answers, or a body is not repaired in time.
     pub async fn retained(
         &self,
         vhost: &ShortStr,
@@ -122,7 +121,7 @@ impl Broker {
     /// Deletes the retained messages that match a binding key. Returns their number, without those of a lost answer.
     ///
     /// # Errors
-    /// Before data format 4, or when no majority answers.
+    /// When no majority answers.
     pub async fn delete_retained(&self, vhost: &ShortStr, pattern: &ShortStr) -> Result<u64, AdminError> {
         let mut deleted = 0;
         let mut next = Some(ShortStr::EMPTY);
@@ -142,7 +141,6 @@ impl Broker {
         vhost: &ShortStr,
         command: KeyedCommand,
     ) -> Result<Option<Answer>, AdminError> {
-        self.require(Capability::MqttManagement)?;
         let Some((group, queue)) = self.find(vhost, STATE_QUEUE.as_bytes()) else { return Ok(None) };
         self.read_group(group, Command::Keyed { queue, number: 0, command: Box::new(command) }).await.map(Some)
     }

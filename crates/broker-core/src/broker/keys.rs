@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use capabilities::{Capability, Missing};
 use metadata::{Command, PutGlobalParameter, senders};
 use origin::Key;
 use replication::clock;
@@ -29,9 +28,8 @@ impl Broker {
     /// Makes a new key, which signs from now on, and returns its id. The others lose their private parts.
     ///
     /// # Errors
-    /// While a node of an older version is in the cluster, or when no majority answers.
+    /// When no majority answers.
     pub async fn rotate_signing_key(&self) -> Result<String, AdminError> {
-        self.check_all_know_senders()?;
         let old = keys(&self.read_metadata());
         // The newest signs, whatever the clocks say.
         let created_s = old.first().map_or(0, |key| key.created_s + 1).max(clock::now().0 / 1000);
@@ -67,18 +65,11 @@ impl Broker {
     /// Checks the settings of senders in the policies of a command, before it is proposed.
     pub(super) fn check_policies_of_senders(&self, command: &Command) -> Result<(), AdminError> {
         for policy in command.policies_of_senders() {
-            self.check_all_know_senders()?;
             for (keys, _) in policy.definition.get(senders::REQUIRED).and_then(senders::rules).unwrap_or_default() {
                 auth::Variables::check(keys).map_err(|why| refused(format!("require-origin: '{keys}' is {why}")))?;
             }
         }
         Ok(())
-    }
-
-    fn check_all_know_senders(&self) -> Result<(), AdminError> {
-        // The first key or policy switches the format, so it is enough that all members could read it.
-        let member = self.services.metadata().member_without(Capability::Senders.requirement());
-        member.map_or(Ok(()), |member| Err(Missing { capability: Capability::Senders, member: Some(member) }.into()))
     }
 }
 

@@ -123,24 +123,11 @@ impl From<&Failure> for ClientError {
 }
 
 impl Broker {
-    /// Makes a client that has logged in as that user, who has shown who they are, and has opened the vhost.
+    /// Makes a client that has logged in as that user, who has shown who they are, and has opened the vhost. The user may be
+    /// one of a login back end.
     ///
     /// # Errors
     /// When the user may not enter the vhost, or a limit is reached.
-    #[deprecated(note = "use `open_client_as`")]
-    pub async fn open_client(
-        self: &Arc<Self>,
-        user: &ShortStr,
-        peer: SocketAddr,
-        vhost: &ShortStr,
-    ) -> Result<LocalClient, ClientError> {
-        self.open_client_as(user, None, peer, vhost).await
-    }
-
-    /// Does as [`Broker::open_client`] for a user who may be one of a login back end.
-    ///
-    /// # Errors
-    /// As there.
     pub async fn open_client_as(
         self: &Arc<Self>,
         user: &ShortStr,

@@ -4,7 +4,6 @@ use std::{net::IpAddr, sync::Arc, time::Instant};
 
 use auth::{Algorithm, Credentials};
 use bytes::Bytes;
-use capabilities::Capability;
 use identity::Identity;
 use metadata::{PasswordHash, User};
 use replication::AskError;
@@ -127,24 +126,6 @@ impl Broker {
         self.services.attempts().by_protocol()
     }
 
-    /// Returns how many logins there were over AMQP and over HTTP since the node has started.
-    #[deprecated(note = "use `login_counts_by_protocol`")]
-    pub fn login_counts(&self) -> [(LoginProtocol, LoginCounts); 2] {
-        [LoginProtocol::Amqp, LoginProtocol::Http].map(|protocol| (protocol, self.login_counts_by_protocol()[protocol]))
-    }
-
-    /// Returns how many logins there were over the stream protocol since the node has started.
-    #[deprecated(note = "use `login_counts_by_protocol`")]
-    pub fn stream_login_counts(&self) -> LoginCounts {
-        self.login_counts_by_protocol()[LoginProtocol::Stream]
-    }
-
-    /// Returns how many logins there were over AMQP 1.0 since the node has started.
-    #[deprecated(note = "use `login_counts_by_protocol`")]
-    pub fn amqp10_login_counts(&self) -> LoginCounts {
-        self.login_counts_by_protocol()[LoginProtocol::Amqp10]
-    }
-
     /// Returns how many logins there were from each source, as far as it is remembered.
     pub fn login_counts_by_source(&self) -> Vec<(LoginSource, LoginCounts)> {
         self.services.attempts().by_source()
@@ -166,16 +147,12 @@ impl Broker {
         user.filter(|_| is_right && self.config().loopback_users.allows(name, peer))
     }
 
-    /// Hashes a new password of that user as the settings say. While a node of an older version is in the cluster, which
-    /// cannot read hashes of argon2id, it is SHA-256. An empty password, which nobody can log in with, is none.
+    /// Hashes a new password of that user as the settings say. An empty password, which nobody can log in with, is none.
     pub async fn hash_password(&self, user: &ShortStr, password: &[u8]) -> Option<PasswordHash> {
         if password.is_empty() {
             return None;
         }
-        let algorithm = match self.config().password_hashing {
-            Algorithm::Argon2id if self.require(Capability::Argon2id).is_err() => Algorithm::Sha256,
-            algorithm => algorithm,
-        };
+        let algorithm = self.config().password_hashing;
         let password = Bytes::copy_from_slice(password);
         let logins = self.services.logins();
         // SCRAM does not show the password, so it could not keep the default one to this machine.

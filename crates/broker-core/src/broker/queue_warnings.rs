@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
-use capabilities::Capability;
 use metadata::{Event, Machine, Queue, QueueSettings};
 use parking_lot::Mutex;
 use telemetry::Seldom;
@@ -28,7 +27,7 @@ impl QueueWarnings {
         });
         for queue in created.filter(|queue| queue.home == services.config().home()) {
             let settings = machine.effective_queue(queue);
-            self.check_arguments(queue, &settings, machine);
+            self.check_arguments(queue);
             self.check_group_key(services, queue, &settings);
             self.check_dead_letters(queue, &settings);
             // Replication has yet to hear of a group that was added for this queue.
@@ -60,18 +59,8 @@ impl QueueWarnings {
         }
     }
 
-    fn check_arguments(&self, queue: &Queue, settings: &QueueSettings, machine: &Machine) {
-        let mut ignored: Vec<_> =
-            queue.arguments_without_effect().map(|(argument, reason)| (argument, reason.to_owned())).collect();
-        for (argument, is_set, capability) in [
-            ("x-message-deduplication", settings.deduplication.is_some(), Capability::Deduplication),
-            ("x-message-groups", settings.groups.is_some(), Capability::MessageGroups),
-        ] {
-            if is_set && let Err(missing) = machine.require(capability) {
-                ignored.push((argument, missing.to_string()));
-            }
-        }
-        for (argument, reason) in ignored {
+    fn check_arguments(&self, queue: &Queue) {
+        for (argument, reason) in queue.arguments_without_effect() {
             if let Some(times) = self.happened(argument) {
                 let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
                 warn!(?vhost, ?queue, argument, reason, times, "an argument of a new queue has no effect");

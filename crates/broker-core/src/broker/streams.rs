@@ -1,12 +1,9 @@
 //! Operators' access to streams: their extent, stored offsets, publishing ids and consumer groups.
 
-mod legacy;
-
 use std::time::Duration;
 
-use capabilities::Capability;
 use queue::{Command, Refusal, Reply};
-use stream::{Answer, ConsumerGroup, EntryKind, EntryPage, Key, Name, Query, StreamState};
+use stream::{Answer, EntryKind, EntryPage, Key, Name, Query, StreamState};
 use tokio::time::timeout;
 use types::{Blob, GroupId, QueueId};
 
@@ -56,9 +53,6 @@ impl Broker {
     /// # Errors
     /// When there is no such stream, it has no room for the name, or no leader answers.
     pub async fn store_stream_offset(&self, stream: QueueId, name: Name, offset: u64) -> Result<(), StreamAdminError> {
-        if !self.read_metadata().has(Capability::StreamMachine) {
-            return self.store_legacy_offset(stream, &name, offset).await;
-        }
         let store = Command::Stream(stream::Command::StoreOffset { stream, name, offset });
         self.change_stream(stream, vec![store]).await.map(drop)
     }
@@ -73,28 +67,8 @@ impl Broker {
         kind: EntryKind,
         key: Key,
     ) -> Result<bool, StreamAdminError> {
-        if !self.read_metadata().has(Capability::StreamMachine) {
-            return self.delete_legacy_entry(stream, kind, &key).await;
-        }
         let delete = Command::Stream(stream::Command::DeleteEntry { stream, kind, key });
         Ok(self.change_stream(stream, vec![delete]).await? == Reply::Done)
-    }
-
-    /// Returns all consumer groups of a stream, by ascending key.
-    ///
-    /// # Errors
-    /// When there is no such stream, or no leader answers.
-    #[deprecated(note = "only programs of earlier releases call it")]
-    pub async fn stream_consumer_groups(&self, stream: QueueId) -> Result<Vec<ConsumerGroup>, StreamAdminError> {
-        let mut groups: Vec<ConsumerGroup> = Vec::new();
-        loop {
-            let after = groups.last().map(|group| group.key.clone());
-            match self.query_stream(stream, Query::Groups { after }).await? {
-                Answer::Groups(page) if page.is_empty() => return Ok(groups),
-                Answer::Groups(page) => groups.extend(page),
-                _ => return Err(StreamAdminError::Unavailable),
-            }
-        }
     }
 
     fn group_of_stream(&self, stream: QueueId) -> Result<GroupId, StreamAdminError> {

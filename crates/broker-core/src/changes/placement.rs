@@ -1,6 +1,5 @@
 //! Where a new queue is to live.
 
-use capabilities::Capability;
 use metadata::{DeclareQueue, LeaderLocator, Machine, QueueSettings, QueueType, Replicas};
 use rand::RngExt;
 use replication::Groups;
@@ -19,7 +18,7 @@ pub(crate) fn place_queue(groups: &dyn Groups, machine: &Machine, default: Repli
     if declare.durable && !declare.exclusive {
         let settings = machine.effective_declared_queue(declare);
         let replicas = settings.as_ref().and_then(QueueSettings::replicas).unwrap_or(default);
-        declare.replicas = (replicas != Replicas::USUAL && machine.has(Capability::ReplicaCounts)).then_some(replicas);
+        declare.replicas = (replicas != Replicas::USUAL).then_some(replicas);
         set_group(groups, machine, settings.map(|settings| settings.leader_locator).unwrap_or_default(), declare);
     }
 }

@@ -4,7 +4,6 @@ mod answers;
 
 use std::sync::Arc;
 
-use capabilities::Capability;
 use message::{DeadLetter, Stored};
 use metadata::{DeadLetterStrategy, Machine};
 use origin::Sender;
@@ -125,7 +124,7 @@ impl Worker {
         if strategy == DeadLetterStrategy::Park && injected_bugs::default_strategy_drops() {
             strategy = DeadLetterStrategy::AtMostOnce;
         }
-        let in_flight = in_flight.filter(|_| machine.has(Capability::DeadLettersInFlight)).unwrap_or_default();
+        let in_flight = in_flight.unwrap_or_default();
         let vhost = machine.queue_by_id(queue).map(|queue| queue.vhost.clone()).unwrap_or_default();
         drop(machine);
         let source = Source { group, term, queue, strategy };
@@ -256,9 +255,7 @@ impl Worker {
         let first = letters.first().map(|(id, _)| *id);
         // The numbers of a chunk that is to be repeated must stay open when these overtake it.
         let in_flight = match first {
-            Some(id) if in_flight.is_empty() && backend.metadata.read().has(Capability::DeadLettersInFlight) => {
-                self.pending.in_flight_beside_stalled(id)
-            }
+            Some(id) if in_flight.is_empty() => self.pending.in_flight_beside_stalled(id),
             _ => in_flight,
         };
         let numbers = letters.iter().filter_map(|(id, _)| self.pending.number_of(*id));

@@ -18,7 +18,7 @@ pub(crate) struct Settings {
     /// The routing key instead of the messages' own.
     pub(crate) routing_key: Option<ShortStr>,
     /// Set if its letters get no delivery count.
-    pub(crate) is_rabbitmq_classic: bool,
+    pub(crate) hides_delivery_count: bool,
     /// What becomes of a letter that cannot be delivered.
     pub(crate) strategy: DeadLetterStrategy,
 }
@@ -51,7 +51,7 @@ impl Settings {
             queue: &self.queue,
             reason: letter.reason.as_str(),
             time: letter.died_at,
-            delivery_count: if self.is_rabbitmq_classic { 0 } else { letter.delivery_count },
+            delivery_count: if self.hides_delivery_count { 0 } else { letter.delivery_count },
             exchange,
             routing_key: self.routing_key.as_ref(),
         };
@@ -83,7 +83,7 @@ impl Settings {
                 Way::Dead(effective.dead_letter_exchange?)
             },
             routing_key: effective.dead_letter_routing_key,
-            is_rabbitmq_classic: effective.is_rabbitmq_classic,
+            hides_delivery_count: effective.hides_delivery_count,
             strategy,
         })
     }

@@ -6,11 +6,10 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
 };
 
-use capabilities::Capability;
 use metadata::{Deduplication, Event, Machine};
 use parking_lot::RwLock;
 use types::QueueId;
@@ -18,7 +17,6 @@ use types::QueueId;
 #[derive(Debug, Default)]
 pub(crate) struct DeduplicatingQueues {
     version: AtomicU64,
-    is_enabled: AtomicBool,
     settings: RwLock<BTreeMap<QueueId, Arc<Deduplication>>>,
 }
 
@@ -38,9 +36,6 @@ impl DeduplicatingQueues {
     }
 
     pub(crate) fn follow(&self, machine: &Machine, events: &[Event]) {
-        if machine.has(Capability::Deduplication) != self.is_enabled.load(Ordering::Relaxed) {
-            return self.rebuild(machine);
-        }
         for event in events {
             if let Event::QueueDeclared { queue, .. }
             | Event::QueueSettingsChanged { queue, .. }
@@ -52,7 +47,6 @@ impl DeduplicatingQueues {
     }
 
     pub(crate) fn rebuild(&self, machine: &Machine) {
-        self.is_enabled.store(machine.has(Capability::Deduplication), Ordering::Relaxed);
         let known: Vec<QueueId> = self.settings.read().keys().copied().collect();
         for queue in known.into_iter().chain(machine.queues().map(|queue| queue.id)) {
             self.update(machine, queue);
@@ -60,7 +54,7 @@ impl DeduplicatingQueues {
     }
 
     fn update(&self, machine: &Machine, id: QueueId) {
-        let queue = machine.queue_by_id(id).filter(|_| machine.has(Capability::Deduplication));
+        let queue = machine.queue_by_id(id);
         let mut settings = self.settings.write();
         if let Some(new) = queue.and_then(|queue| machine.effective_queue(queue).deduplication) {
             settings.insert(id, Arc::new(new));

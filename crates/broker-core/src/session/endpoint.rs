@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use capabilities::Capability;
 use queue::{Command, Enqueue};
 use replication::AckOrder;
 use replication::injected_bugs;
@@ -88,10 +87,7 @@ impl Endpoint {
         let client = &shared.client;
         let is_interrupted =
             self.interruptions != client.interruptions() || client.is_forced_to_close || client.is_evicted();
-        if is_interrupted
-            && client.services.metadata().read().has(Capability::NodeLoss)
-            && !injected_bugs::interruption_counts()
-        {
+        if is_interrupted && !injected_bugs::interruption_counts() {
             self.chunk(shared, group).excuse();
         }
     }

@@ -60,8 +60,11 @@ impl Shared {
     }
 
     fn tap(&self, verb: &str, of: &ShortStr, traced: &Traced<'_>, more: impl FnOnce(&mut Fields)) {
-        // What is traced is not traced again.
-        if *traced.exchange == EXCHANGE || !self.client.services.traced_vhosts().has(&self.client.vhost) {
+        // What is traced is not traced again. Events need a tag, and traces do not.
+        if *traced.exchange == EXCHANGE
+            || crate::names::is_event_exchange(&self.client.vhost, traced.exchange)
+            || !self.client.services.traced_vhosts().has(&self.client.vhost)
+        {
             return;
         }
         let mut key = [verb.as_bytes(), b".", of.as_bytes()].concat();

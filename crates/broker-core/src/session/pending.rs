@@ -21,7 +21,7 @@ pub(crate) struct PendingChunk {
     /// Publishes that several groups were given.
     pub(crate) shared: Vec<SharedPart>,
     /// The exchanges of the messages that are to be confirmed, by ascending sequence numbers.
-    exchanges: SmallVec<[(SeqRange, ShortStr); 1]>,
+    exchanges: SmallVec<(SeqRange, ShortStr), 1>,
     /// A queue that publishes go to,
     queue: Option<QueueId>,
     /// and the others; some may be there several times.

@@ -256,7 +256,7 @@ impl Session {
         let Session { endpoint, consuming, declaring, .. } = self;
         match (answer, step) {
             (Answer::Got(got, record), Step::Get(getting)) if record.is_empty() => {
-                let reread = consuming.got_without_record(cx, endpoint, getting, got)?;
+                let reread = consuming.got_without_record(cx, endpoint, getting, got);
                 declaring.begin(cx, endpoint, caller, reread);
                 Ok(())
             }

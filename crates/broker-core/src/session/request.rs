@@ -92,7 +92,7 @@ pub enum Call {
     Browse(Browse),
     /// Merges annotations into a message that the client holds.
     Annotate(Annotate),
-    /// Finds the positions in their queue of messages that the client holds. Needs data format 3.
+    /// Finds the positions in their queue of messages that the client holds.
     Locate(Settled),
     /// Acts on a client id or on retained messages.
     State(Box<StateCall>),
@@ -160,7 +160,7 @@ pub struct Forward {
     /// The only queue that gets the message, as if through the default exchange. The message's exchange, routing key
     /// and `CC` are stored, and route nothing.
     pub queue: Option<ShortStr>,
-    /// Set to have queues skip the message if they have taken it before. Needs data format 3.
+    /// Set to have queues skip the message if they have taken it before.
     pub id: Option<ForwardId>,
     /// Set to have a full queue refuse the message instead of dropping another. Needs data format 6.
     pub needs_room: bool,
@@ -177,7 +177,7 @@ pub struct ForwardId {
 
 /// A message body in the pieces in which it was received.
 #[derive(Clone, Default)]
-pub struct Body(SmallVec<[Bytes; 1]>);
+pub struct Body(SmallVec<Bytes, 1>);
 
 /// The fate of messages that a client settles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -191,7 +191,7 @@ pub enum Disposition {
         /// Set if the delivery counts as failed.
         failed: bool,
     },
-    /// They go back for other consumers, unless their queue dead-letters them. Needs data format 4.
+    /// They go back for other consumers, unless their queue dead-letters them.
     Decline {
         /// Set if the delivery counts as failed.
         failed: bool,
@@ -225,7 +225,7 @@ pub struct Settled {
 }
 
 /// Deliveries that are settled together.
-pub type SettledList = SmallVec<[Settled; 1]>;
+pub type SettledList = SmallVec<Settled, 1>;
 
 /// See [`Call::DeclareExchange`].
 #[derive(Clone, Debug, Default)]
@@ -335,7 +335,7 @@ pub struct Subscribe {
     pub no_wait: bool,
     /// Set if it gets messages only by [`Request::Credit`], whatever the client holds and whatever the prefetch.
     pub explicit_credit: bool,
-    /// The time for which the queue outlives it. Needs data format 3.
+    /// The time for which the queue outlives it.
     pub lease: Option<Lease>,
     /// The messages that it wants. A stream keeps the others, and a queue drops them.
     pub selector: Option<Arc<Selector>>,
@@ -502,7 +502,7 @@ impl Body {
 impl From<Bytes> for Body {
     #[inline]
     fn from(piece: Bytes) -> Self {
-        Body(SmallVec::from_buf([piece]))
+        Body(SmallVec::from([piece]))
     }
 }
 

@@ -61,7 +61,6 @@ impl Cursor {
         let (StreamBatches { page, ends, last_batch, .. }, sent) = self.page.as_ref()?;
         let offset = page.offset + u64::try_from(*sent).ok()?;
         let rest = page.records.get(*sent..)?;
-        // A leader of an older version tells of no batches.
         let (end, time) =
             ends.get(ends.partition_point(|(end, _)| *end <= offset)).unwrap_or(&(u64::MAX, Timestamp(0)));
         let records = usize::try_from(end - offset).ok().and_then(|count| rest.get(..count)).unwrap_or(rest);

@@ -7,7 +7,6 @@ use std::{
     time::Duration,
 };
 
-use capabilities::Capability;
 use parking_lot::Mutex;
 use queue::{Command, Reply};
 use replication::{Answer, ChunkReplies};
@@ -137,21 +136,10 @@ impl Gateway {
         }
     }
 
-    /// Returns whether this node has heard that streams have their own machine. Until then it uses the commands of format 2.
-    pub(super) fn has_stream_machine(&self) -> bool {
-        self.services.metadata().read().has(Capability::StreamMachine)
-    }
-
     /// Asks the stream's leader, which may have been replaced a moment ago.
     pub(super) async fn query(&self, stream: &Stream, query: Query) -> Result<stream::Answer, StreamError> {
-        let answer = async {
-            if self.has_stream_machine() {
-                Ok(self.services.groups().query_stream(stream.group, stream.id, query).await)
-            } else {
-                self.legacy_query(stream, query).await
-            }
-        };
-        timeout(LEADER_TIMEOUT, answer).await.map_err(|_| StreamError::Unavailable)?
+        let answer = self.services.groups().query_stream(stream.group, stream.id, query);
+        timeout(LEADER_TIMEOUT, answer).await.map_err(|_| StreamError::Unavailable)
     }
 
     /// Asks after an entry of the log, so that the answer has all that was confirmed before, through whichever node.

@@ -5,9 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use capabilities::Capability;
-use queue::{Command, GroupMember};
-use replication::BoxFuture;
+use queue::Command;
 use stream::{Answer, Query, Role};
 use types::ConsumerKey;
 
@@ -15,7 +13,6 @@ use super::{
     GroupName, Start, Stream, StreamEvent, StreamResponse, Streams,
     dispatch::{DONE, Served},
     gateway::{Gateway, Task},
-    legacy,
     subscribe::Subscription,
     tracking::checked_name,
 };
@@ -29,7 +26,12 @@ const RELEASE_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// One subscription's part in its group.
 #[derive(Debug)]
 pub(super) struct Membership {
-    election: Election,
+    pub(super) group: stream::Membership,
+    /// The role that the leader has reported last.
+    role: Option<Role>,
+    /// The epoch of the last grant that the member has acted on. A leader that was replaced may report an older one.
+    epoch: u64,
+    releasing: Option<Task>,
     phase: Phase,
     watching: Option<Task>,
     /// Closes the connection unless the client answers.
@@ -44,40 +46,11 @@ enum Phase {
     Ending,
 }
 
-/// The protocol by which a member gets the role. It is that of the data format at the time of joining.
-#[derive(Debug)]
-enum Election {
-    Grants(Grants),
-    Legacy(legacy::Claims),
-}
-
-#[derive(Debug)]
-struct Grants {
-    group: stream::Membership,
-    /// The role that the leader has reported last.
-    role: Option<Role>,
-    /// The epoch of the last grant that the member has acted on. A leader that was replaced may report an older one.
-    epoch: u64,
-    releasing: Option<Task>,
-}
-
-/// The leader's report on a group.
-enum Report {
-    Role(Role),
-    Legacy(Vec<GroupMember>),
-}
-
 /// Identifies a member, with its way to the stream's group.
-pub(super) struct Member<'a> {
-    pub(super) gateway: &'a Arc<Gateway>,
-    pub(super) stream: &'a Stream,
-    pub(super) number: u32,
-}
-
-impl Member<'_> {
-    pub(super) fn key(&self) -> ConsumerKey {
-        ConsumerKey { session: self.gateway.session, number: self.number }
-    }
+struct Member<'a> {
+    gateway: &'a Arc<Gateway>,
+    stream: &'a Stream,
+    number: u32,
 }
 
 impl Membership {
@@ -90,25 +63,16 @@ impl Membership {
         let name = checked_name(&group.name)?;
         let partitions = group.super_stream.as_ref().and_then(|name| broker.partitions(&client.vhost, name));
         let partition = partitions.iter().flatten().position(|(id, _)| *id == stream.id).unwrap_or(0);
-        let has_stream_machine = broker.read_metadata().has(Capability::StreamMachine);
-        let election = if has_stream_machine {
-            let group = stream::Membership { name, partition: u32::try_from(partition).unwrap_or(u32::MAX) };
-            Election::Grants(Grants { group, role: None, epoch: 0, releasing: None })
-        } else {
-            Election::Legacy(legacy::Claims::new(stream, &name, partition))
-        };
-        Ok(Membership { election, phase: Phase::Idle, watching: None, deadline: None })
-    }
-
-    /// Returns the command that subscribes the member, unless it is subscribed.
-    pub(super) fn join(&self, stream: &Stream, number: u32) -> Command {
-        match &self.election {
-            Election::Grants(grants) => {
-                let group = Some(grants.group.clone());
-                Command::Stream(stream::Command::Subscribe { stream: stream.id, number, exclusive: false, group })
-            }
-            Election::Legacy(claims) => legacy::attach(stream, number, Some(claims)),
-        }
+        let group = stream::Membership { name, partition: u32::try_from(partition).unwrap_or(u32::MAX) };
+        Ok(Membership {
+            group,
+            role: None,
+            epoch: 0,
+            releasing: None,
+            phase: Phase::Idle,
+            watching: None,
+            deadline: None,
+        })
     }
 
     /// Returns the phase that follows from the last report. A member whose client has yet to answer stays in its phase.
@@ -118,50 +82,9 @@ impl Membership {
             Phase::Active => (true, Phase::Ending),
             Phase::Beginning | Phase::Ending => return None,
         };
-        let has_to_change = match &mut self.election {
-            Election::Grants(grants) => grants.advance(member, is_active),
-            Election::Legacy(claims) => claims.advance(member, is_active),
-        };
-        has_to_change.then_some(next)
-    }
-}
-
-impl Election {
-    /// Returns the next report that differs from the last.
-    fn watch(&self, member: &Member<'_>) -> BoxFuture<Report> {
-        match self {
-            Election::Grants(grants) => {
-                let (stream, query) = (member.stream, Query::Role { consumer: member.key(), known: grants.role });
-                let answer = member.gateway.services.groups().query_stream(stream.group, stream.id, query);
-                Box::pin(async {
-                    Report::Role(if let Answer::Role(role) = answer.await { role } else { Role::Absent })
-                })
-            }
-            Election::Legacy(claims) => {
-                let members = claims.watch(member);
-                Box::pin(async { Report::Legacy(members.await) })
-            }
-        }
+        self.advance(member, is_active).then_some(next)
     }
 
-    fn note(&mut self, report: Report) {
-        match (self, report) {
-            (Election::Grants(grants), Report::Role(role)) => grants.role = Some(role),
-            (Election::Legacy(claims), Report::Legacy(members)) => claims.members = members,
-            _ => {}
-        }
-    }
-
-    /// Gives the role up, after the client has stopped.
-    fn release(&mut self, member: &Member<'_>) {
-        match self {
-            Election::Grants(grants) => grants.release(member),
-            Election::Legacy(claims) => claims.count_up(member),
-        }
-    }
-}
-
-impl Grants {
     /// Returns whether the member has to start or to stop. A grant that is revoked before it was seen is released at once.
     fn advance(&mut self, member: &Member<'_>, is_active: bool) -> bool {
         match self.role {
@@ -200,10 +123,12 @@ impl Streams {
             return;
         };
         let number = *number;
-        let report = membership.election.watch(&Member { gateway: &self.gateway, stream, number });
+        let consumer = ConsumerKey { session: self.gateway.session, number };
+        let query = Query::Role { consumer, known: membership.role };
+        let report = self.gateway.services.groups().query_stream(stream.group, stream.id, query);
         membership.watching = Some(self.gateway.later(report, move |streams, _, report| {
             if let Some(Subscription { membership: Some(membership), .. }) = streams.subscription(id, number) {
-                membership.election.note(report);
+                membership.role = Some(if let Answer::Role(role) = report { role } else { Role::Absent });
                 streams.follow_group(id);
                 streams.enter(id, None);
             }
@@ -245,7 +170,7 @@ impl Streams {
         while let Some(phase) = phase.take().or_else(|| membership.next_phase(&member)) {
             (membership.phase, membership.deadline) = (phase, None);
             match phase {
-                Phase::Idle => membership.election.release(&member),
+                Phase::Idle => membership.release(&member),
                 Phase::Beginning | Phase::Ending => {
                     *cursor = None;
                     let is_active = phase == Phase::Beginning;

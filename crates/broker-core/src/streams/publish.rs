@@ -13,7 +13,6 @@ use super::{
     Stream, StreamEvent, StreamResponse, Streams,
     dispatch::{Obstacle, Served},
     gateway::{Gateway, Task},
-    legacy,
     tracking::{checked_name, too_many_names},
 };
 use crate::{Client, StreamError, listing::LivePublisher, statistics::Count};
@@ -121,7 +120,7 @@ impl Publisher {
         }
         let (count, bytes, back) = (blob.slot_count(), blob.record_bytes(), Arc::clone(gateway));
         let last_id = numbers.last().copied();
-        let command = self.command(gateway, count, sizes, numbers);
+        let command = self.command(count, sizes, numbers);
         self.in_flight += 1;
         self.live.note_published(count.into());
         client.note_stored(0, &[self.stream.id]);
@@ -147,10 +146,8 @@ impl Publisher {
     }
 
     /// Returns the command that appends `count` messages with these sizes and, if the publisher has a name, these ids.
-    fn command(&self, gateway: &Gateway, count: u32, sizes: Vec<u32>, ids: Vec<u64>) -> Command {
-        if let Some(name) = &self.name
-            && gateway.has_stream_machine()
-        {
+    fn command(&self, count: u32, sizes: Vec<u32>, ids: Vec<u64>) -> Command {
+        if let Some(name) = &self.name {
             let messages = Messages { first_slot: 0, sizes, ids, batch_max: BATCH_MAX };
             let append = Append { stream: self.stream.id, publisher: name.clone(), messages };
             return Command::Stream(stream::Command::Append(append));
@@ -162,11 +159,7 @@ impl Publisher {
             ..EnqueueRun::default()
         };
         let runs = (0..count.div_ceil(BATCH_MAX)).map(|batch| run(batch * BATCH_MAX)).collect();
-        let enqueue = Enqueue { first_slot: 0, sizes, runs, source: None };
-        match &self.name {
-            Some(name) => legacy::append(&self.stream, name, enqueue, ids),
-            None => Command::Enqueue(enqueue),
-        }
+        Command::Enqueue(Enqueue { first_slot: 0, sizes, runs, source: None })
     }
 }
 
@@ -224,11 +217,10 @@ impl Streams {
         let register = async move {
             // Metadata has a new stream before its group has.
             Arc::clone(&gateway).ask(stream.group, Command::Inspect { queue: stream.id }).await?;
-            if let Some(name) = checked {
-                if !Arc::clone(&gateway).has_room(stream.clone(), EntryKind::PublishingId, name.clone()).await? {
-                    return Err(too_many_names(&stream));
-                }
-                gateway.reserve(&stream, EntryKind::PublishingId, &name);
+            if let Some(name) = checked
+                && !gateway.has_room(stream.clone(), EntryKind::PublishingId, name).await?
+            {
+                return Err(too_many_names(&stream));
             }
             Ok(StreamResponse::Done)
         };
@@ -253,7 +245,7 @@ impl Streams {
         let Some(publisher) = self.publishers.get_mut(&id).filter(|publisher| publisher.number == number) else {
             return;
         };
-        let Some(name) = publisher.name.clone().filter(|_| self.gateway.has_stream_machine()) else {
+        let Some(name) = publisher.name.clone() else {
             return self.published(client, chunk, true);
         };
         let stored = Arc::clone(&self.gateway).entry(publisher.stream.clone(), EntryKind::PublishingId, name);

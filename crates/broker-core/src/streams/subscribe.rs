@@ -7,7 +7,7 @@ use queue::{Command, Reply};
 
 use super::{
     Start, Stream, StreamResponse, Streams, Subscribe, deliver::Cursor, dispatch::Served, gateway::Gateway,
-    group::Membership, legacy,
+    group::Membership,
 };
 use crate::{Client, StreamError, listing::LiveSubscription, message::streamed::Filter, metrics};
 
@@ -36,19 +36,12 @@ impl Subscription {
         start: Start,
     ) -> impl Future<Output = Result<Cursor, StreamError>> + use<> {
         let (stream, number) = (&self.stream, self.number);
-        let subscribe = match &self.membership {
-            Some(membership) => membership.join(stream, number),
-            None if gateway.has_stream_machine() => {
-                Command::Stream(stream::Command::Subscribe { stream: stream.id, number, exclusive: false, group: None })
-            }
-            None => legacy::attach(stream, number, None),
-        };
+        let group = self.membership.as_ref().map(|membership| membership.group.clone());
+        let subscribe =
+            Command::Stream(stream::Command::Subscribe { stream: stream.id, number, exclusive: false, group });
         let reply = Arc::clone(gateway).ask(stream.group, subscribe);
         async move {
-            let end = match reply.await? {
-                Reply::Subscribed { next_offset } => next_offset,
-                other => legacy::attached_at(&other).ok_or(StreamError::Unavailable)?,
-            };
+            let Reply::Subscribed { next_offset: end } = reply.await? else { return Err(StreamError::Unavailable) };
             Ok(Cursor::at(start.unresolved().before(end)))
         }
     }

@@ -60,19 +60,16 @@ impl Streams {
     pub(super) fn store_offset(&mut self, client: &mut Client, stream: &Bytes, name: &Bytes, offset: u64) -> Served {
         let stream = Stream::find(client, Access::Read, stream)?;
         let name = checked_name(name)?;
-        if !self.gateway.has_stream_machine() {
-            return Ok(self.store_legacy_offset(client, stream, name, offset));
-        }
         let store = Command::Stream(stream::Command::StoreOffset { stream: stream.id, name, offset });
-        self.submit_offset(client, stream, vec![store]);
+        self.submit_offset(client, stream, store);
         DONE
     }
 
-    /// Submits the commands that store an offset. Only a failure is reported, unless the stream was deleted.
-    pub(super) fn submit_offset(&self, client: &mut Client, stream: Stream, commands: Vec<Command>) {
+    /// Submits the command that stores an offset. Only a failure is reported, unless the stream was deleted.
+    fn submit_offset(&self, client: &mut Client, stream: Stream, store: Command) {
         let back = Arc::clone(&self.gateway);
         client.in_flight_bytes += OFFSET_BYTES;
-        self.gateway.submit(stream.group, commands, Blob::default(), move |replies| {
+        self.gateway.submit(stream.group, vec![store], Blob::default(), move |replies| {
             back.post(move |streams, client| {
                 client.in_flight_bytes -= OFFSET_BYTES;
                 let full = replication::Answer::Reply(Reply::Refused(Refusal::TooManyNames));

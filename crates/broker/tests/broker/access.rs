@@ -142,7 +142,7 @@ async fn a_permission_that_is_taken_away_is_missed_at_once() {
     client.expect_channel_error(ReplyCode::AccessRefused, text).await;
 }
 
-async fn connect_app(broker: &std::sync::Arc<broker::Broker>) -> Client {
+async fn connect_app(broker: &std::sync::Arc<broker_core::Broker>) -> Client {
     let mut client = Client::log_in(broker, "app", "pw", LOOPBACK).await;
     client.open_vhost("/").await;
     client.open_channel(1).await;

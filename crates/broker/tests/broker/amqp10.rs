@@ -12,7 +12,7 @@ mod transactions;
 use std::sync::Arc;
 
 use amqp10_codec::{Map, Source, Symbol, Target, Value};
-use broker::Broker;
+use broker_core::Broker;
 use bytes::{BufMut, Bytes, BytesMut};
 use capabilities::DataFormat;
 use message::amqp10::{SectionKind, put, put_list, put_map, put_section};

@@ -14,8 +14,9 @@ use amqp_codec::{
     methods::{Method, basic, channel, confirm, connection, queue},
 };
 use amqp_connection::Connection;
-use broker::{Broker, ConnectionHandler, Secured};
+use broker_core::{Broker, Secured};
 use bytes::{Bytes, BytesMut};
+use protocol_amqp091::ConnectionHandler;
 use test_support::{Expected, Inbox};
 pub(crate) use test_support::{Heard, short};
 use types::{FieldTable, FieldValue, ShortStr, Timestamp};

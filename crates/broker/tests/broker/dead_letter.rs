@@ -6,7 +6,7 @@ use amqp_codec::{
     BasicProperties,
     methods::{basic, exchange, queue as queue_methods},
 };
-use broker::Broker;
+use broker_core::Broker;
 use bytes::Bytes;
 use metadata::{DeclareQueue, Home};
 use queue::{Command, DeadLetter, DeathReason, ParkCause};

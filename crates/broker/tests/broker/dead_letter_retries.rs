@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use amqp_codec::methods::queue as queue_methods;
-use broker::Broker;
-use capabilities::DataFormat;
-use queue::{Command, DeadLetter, DeathReason};
+use broker_core::Broker;
+use queue::{DeadLetter, DeathReason};
 use replication::{DeadLetterBatch, Sessions};
 use types::{FieldValue, QueueId, SeqRange};
 
@@ -80,19 +79,4 @@ async fn a_node_whose_metadata_lacks_the_source_keeps_its_letters() {
     let (fake, broker) = Fake::start();
     tell(&broker, QueueId(99), 1, 1, SeqRange::one(1));
     assert_eq!(told(&fake).await, [parked(QueueId(99), 1, queue::ParkCause::NoExchange)]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_numbers_in_flight_are_not_written_before_data_format_3() {
-    let (fake, broker) = Fake::start_in(DataFormat::V2);
-    let (mut client, queue) = (Client::connect(&broker).await, source(&fake, ""));
-    client.declare("dead").await;
-    tell(&broker, queue, 1, 1, SeqRange::one(1));
-    client.consume("dead", "c").await;
-    client.expect_delivery().await;
-    let source = fake.log().into_iter().flat_map(|submitted| submitted.commands).find_map(|command| match command {
-        Command::Enqueue(enqueue) => enqueue.source,
-        _ => None,
-    });
-    assert_eq!(source.unwrap().in_flight, []);
 }

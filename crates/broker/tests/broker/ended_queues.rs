@@ -6,7 +6,7 @@ use amqp_codec::{
     BasicProperties,
     methods::{basic, exchange, queue, tx},
 };
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{DeclareQueue, Home};
 use types::{FieldTable, FieldValue, GroupId};
 
@@ -229,18 +229,4 @@ async fn a_commit_that_meets_a_deleted_queue_is_rolled_back() {
         close.reply_text.to_string().ends_with("rolled back: queue 'q' in vhost '/' has been deleted"),
         "{close:?}"
     );
-}
-
-#[tokio::test]
-async fn before_data_format_4_a_commit_returns_what_no_queue_has_taken_before_it_is_answered() {
-    let (fake, broker) = Fake::start_in(capabilities::DataFormat::V3);
-    let (mut client, mut other) = two(&broker).await;
-    client.send(1, tx::Select {});
-    client.expect::<tx::SelectOk>().await;
-    client.publish_mandatory("", "q", "m");
-    client.publish("", "q", "n");
-    let commit = |client: &mut Client| client.send(1, tx::Commit {});
-    meets_a_deleted_queue(&fake, &mut other, commit, &mut client);
-    returned(&mut client, "m").await;
-    client.expect::<tx::CommitOk>().await;
 }

@@ -6,7 +6,7 @@ use amqp_codec::{
     Method,
     methods::{basic, queue},
 };
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{Command, Permissions, PutUser, SetPermissions};
 use types::{FieldTable, FieldValue};
 

@@ -6,7 +6,7 @@ use amqp_codec::{
     BasicProperties, ReplyCode,
     methods::{basic, connection, queue, tx},
 };
-use broker::Broker;
+use broker_core::Broker;
 use types::{FieldTable, FieldValue};
 
 use crate::{

@@ -8,13 +8,10 @@ use std::{
 
 use broker_core::{Broker, Config};
 use bytes::Bytes;
-use capabilities::{DataFormat, Requirement};
-use metadata::{
-    Bootstrap, HashAlgorithm, Machine as MetadataMachine, PasswordHash, PutGlobalParameter, VhostDefaults,
-    senders::KEY_PREFIX,
-};
+use capabilities::DataFormat;
+use metadata::{Bootstrap, HashAlgorithm, Machine as MetadataMachine, PasswordHash, VhostDefaults};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use queue::{At, Chunk, ChunkResult, Command, Outcome, Producer, Reply, SlotRange, StreamFacts, StreamQuestion};
+use queue::{At, Chunk, ChunkResult, Command, Outcome, Producer, Reply, SlotRange};
 use replication::{
     Answer, AppliedChange, BoxFuture, ChunkReplies, Counts, DeadLetterBatch, DeliveredRecord, Groups, Metadata,
     MetadataObserver, MetadataUnavailable, Pace, PeekedRecords, SessionDelivery, Sessions, StreamBatches, StreamPage,
@@ -62,7 +59,6 @@ struct State {
     lacks_majority: bool,
     lacks_lease: bool,
     pauses: u32,
-    old_member: Option<String>,
     is_holding_metadata: bool,
     proposals: VecDeque<Proposal>,
     proposed: usize,
@@ -137,12 +133,7 @@ impl Fake {
             password: password("guest"),
             defaults: VhostDefaults::default(),
         }));
-        if format == DataFormat::V2 {
-            let name = ShortStr::from_bytes([KEY_PREFIX, b"test"].concat().into()).unwrap();
-            fake.change(metadata::Command::PutGlobalParameter(PutGlobalParameter { name, value: "{}".to_owned() }));
-        } else {
-            fake.change(metadata::Command::adopt(format));
-        }
+        fake.change(metadata::Command::adopt(format));
         assert_eq!(fake.read().data_format(), format);
         (fake, broker)
     }
@@ -177,11 +168,6 @@ impl Fake {
 
     pub(crate) fn set_lacks_majority(&self, lacks_majority: bool) {
         self.state.lock().lacks_majority = lacks_majority;
-    }
-
-    /// From now on that member runs an older version, or none does.
-    pub(crate) fn set_old_member(&self, name: Option<&str>) {
-        self.state.lock().old_member = name.map(str::to_owned);
     }
 
     /// From now on proposals are kept instead of being applied.
@@ -635,14 +621,6 @@ impl Groups for Fake {
         self.wait_for(group, move |group| group.page(id, start))
     }
 
-    fn ask_stream(&self, group: GroupId, id: QueueId, question: StreamQuestion) -> BoxFuture<StreamFacts> {
-        self.wait_for(group, move |group| {
-            let facts = group.machine.stream_facts(id, &question);
-            let is_known = matches!(&question, StreamQuestion::Group(_, seen) if *seen == facts.members);
-            (!is_known).then_some(facts)
-        })
-    }
-
     fn query_stream(&self, group: GroupId, id: QueueId, query: Query) -> BoxFuture<stream::Answer> {
         self.wait_for(group, move |group| {
             Some(group.machine.query_stream(id, &query)).filter(|answer| !query.is_known(answer))
@@ -711,10 +689,8 @@ impl Metadata for Fake {
         self.metadata.read()
     }
 
-    fn member_without(&self, requirement: Requirement) -> Option<String> {
-        let state = self.state.lock();
-        let is_met = matches!(requirement, Requirement::Format(format) if state.format.includes(format));
-        state.old_member.clone().filter(|_| !is_met)
+    fn member_without(&self, _: DataFormat) -> Option<String> {
+        None
     }
 }
 

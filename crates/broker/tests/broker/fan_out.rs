@@ -5,9 +5,9 @@ use std::sync::Arc;
 use ::queue::{Command, DeathReason, QueueConfig};
 use amqp_codec::{
     BasicProperties,
-    methods::{basic, channel, queue, tx},
+    methods::{basic, channel, queue},
 };
-use broker::Broker;
+use broker_core::Broker;
 use replication::Groups;
 use types::{Blob, FieldTable, QueueId, SessionId};
 
@@ -143,26 +143,6 @@ async fn a_close_waits_for_messages_that_flow_control_holds_back() {
     client.expect::<channel::CloseOk>().await;
     client.expect::<channel::OpenOk>().await;
     assert_eq!(depth(&mut client, "q399").await, 400);
-}
-
-#[tokio::test]
-async fn before_data_format_4_a_commit_is_split_by_what_it_costs_and_answered_when_all_of_it_is_done() {
-    let (fake, _broker, mut client) = wide_in(Fake::start_in(capabilities::DataFormat::V3), 400).await;
-    client.send(1, tx::Select {});
-    client.expect::<tx::SelectOk>().await;
-    fake.hold();
-    (0..400).for_each(|number| client.publish_with("wide", "", false, &mixed(number), "m"));
-    client.send(1, tx::Commit {});
-    while submitted_messages(&fake) == 0 {
-        client.mail().await;
-    }
-    assert!(client.heard_so_far().await.is_empty());
-    assert!(cost(&fake) <= IN_FLIGHT_MAX + 64 * 401 && submitted_messages(&fake) < 400, "{}", cost(&fake));
-
-    fake.release();
-    client.expect::<tx::CommitOk>().await;
-    assert_chunks_are_bounded(&fake, 400);
-    assert_eq!(depth(&mut client, "q0").await, 400);
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ fn trace(fake: &Fake, tracing: bool) {
     fake.change(Command::PutVhost(PutVhost { vhost: short("/"), tracing: Some(tracing), ..PutVhost::default() }));
 }
 
-async fn listener(broker: &std::sync::Arc<broker::Broker>) -> Client {
+async fn listener(broker: &std::sync::Arc<broker_core::Broker>) -> Client {
     let mut listener = Client::connect(broker).await;
     listener.declare("trace").await;
     let bind = queue::Bind {

@@ -3,14 +3,13 @@
 
 use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 
-use broker::{
+use broker_core::{
     Broker, ClientEvent, Connection, Delivery, Failure, LoginProtocol, Protocol, ProtocolLabel, Response, SessionStats,
     listing::Tuning,
     request::{Call, Get, Publish, Request, RequestKind, Subscribe},
 };
 use bytes::Bytes;
-use capabilities::DataFormat;
-use message::{BasicProperties, Format, Layout, View};
+use message::{BasicProperties, Format, View};
 use queue::DeathReason;
 use routing::Properties;
 use types::{FieldTable, FieldValue, MessageRecord, QueueId, SeqRange, ShortStr};
@@ -90,7 +89,7 @@ impl Amqp10Client {
     async fn connect(broker: &Arc<Broker>) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
         let label = ProtocolLabel { name: "test", counted_as: LoginProtocol::Amqp };
-        let connection = Box::new(Connection::new(broker::Client::new(broker, label, address, address)));
+        let connection = Box::new(Connection::new(broker_core::Client::new(broker, label, address, address)));
         let mut client = Amqp10Client { connection, outcomes: Outcomes::default() };
         client.connection.client_mut().log_in(&short("PLAIN"), &Bytes::from("\0guest\0guest"), &FieldTable::default());
         assert_eq!(client.next().await, Outcome::Done);
@@ -228,13 +227,4 @@ async fn the_user_id_of_another_is_refused() {
     let mut client = Amqp10Client::connect(&broker).await;
     let outcome = client.publish("q", b"", b"\0\x53\x73\xc0\x07\x02\x40\xa0\x03ann\0\x53\x75\xa0\x02hi").await;
     assert!(matches!(&outcome, Outcome::Failed(text) if text.contains("'ann'")), "{outcome:?}");
-}
-
-#[tokio::test]
-async fn stream_records_get_a_format_byte_once_the_cluster_has_adopted_it() {
-    let (fake, broker) = Fake::start_in(DataFormat::V2);
-    let mut client = Amqp10Client::connect(&broker).await;
-    assert_eq!(client.connection.client_mut().record_layout(), Layout::ReservedExchange);
-    fake.change(metadata::Command::adopt(DataFormat::V3));
-    assert_eq!(client.connection.client_mut().record_layout(), Layout::FormatByte);
 }

@@ -9,7 +9,7 @@ use amqp_codec::{
     ReplyCode,
     methods::{basic, channel, connection},
 };
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{Command, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
 
 use crate::{

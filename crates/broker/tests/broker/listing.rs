@@ -1,7 +1,7 @@
 //! What operators see of connections, and how they end them.
 
 use amqp_codec::{ReplyCode, methods::basic};
-use broker::listing::ConnectionState;
+use broker_core::listing::ConnectionState;
 use types::{FieldTable, FieldValue};
 
 use crate::{
@@ -11,9 +11,9 @@ use crate::{
 
 /// Lists connections while these clients' tasks run.
 async fn list(
-    broker: &std::sync::Arc<broker::Broker>,
+    broker: &std::sync::Arc<broker_core::Broker>,
     clients: &mut [&mut Client],
-) -> Vec<broker::listing::Connection> {
+) -> Vec<broker_core::listing::Connection> {
     let listing = broker.list_connections();
     tokio::pin!(listing);
     loop {

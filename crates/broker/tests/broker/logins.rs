@@ -8,7 +8,7 @@ use std::{
 use amqp_codec::{Method, ReplyCode, methods::connection};
 use aws_lc_rs::pbkdf2;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use broker::{AdminError, Broker, ClientCertificate, Secured, passwords};
+use broker_core::{AdminError, Broker, ClientCertificate, Secured, passwords};
 use capabilities::DataFormat;
 use hmac::{Hmac, KeyInit, Mac};
 use metadata::{Command, HashAlgorithm, PasswordHash, PutUser};
@@ -186,20 +186,9 @@ async fn operators_see_how_a_connection_is_secured() {
 }
 
 #[tokio::test]
-async fn new_passwords_are_argon2id_as_soon_as_all_nodes_know_it() {
-    let (fake, broker) = Fake::start_in(DataFormat::V1);
+async fn new_passwords_are_argon2id() {
+    let (_fake, broker) = Fake::start();
     let put = |password| Command::PutUser(PutUser { user: short("app"), password, tags: vec![] });
-    fake.set_old_member(Some("node 2 (b)"));
-    let old = broker.hash_password(&short("app"), b"s3cret").await;
-    assert_eq!(old.as_ref().map(|hash| hash.algorithm), Some(HashAlgorithm::Sha256));
-    let Err(AdminError::Refused { text, .. }) = broker.change(put(Some(argon2id("s3cret")))).await else {
-        panic!("it was taken")
-    };
-    let expected = "node 2 (b) runs an older version that does not support argon2id password hashes: upgrade it first";
-    assert_eq!(text, expected);
-    broker.change(put(old)).await.unwrap();
-    assert!(logs_in(&broker, "app", "s3cret", HERE).await);
-    fake.set_old_member(None);
     let new = broker.hash_password(&short("app"), b"s3cret").await;
     assert_eq!(new.as_ref().map(|hash| hash.algorithm), Some(HashAlgorithm::Argon2id));
     broker.change(put(new)).await.unwrap();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use amqp_codec::methods::{basic, channel};
-use broker::{AdminError, Broker, Moved};
+use broker_core::{AdminError, Broker, Moved};
 
 use crate::{
     client::{Client, short},

@@ -57,10 +57,3 @@ mod topics;
 mod transactions;
 mod turns;
 mod zeromq;
-
-#[test]
-#[expect(deprecated, reason = "the released name keeps working")]
-fn programs_may_call_the_handler_of_a_connection_a_session() {
-    let of = std::any::TypeId::of::<broker::ConnectionHandler>();
-    assert_eq!(of, std::any::TypeId::of::<broker::ConnectionSession>());
-}

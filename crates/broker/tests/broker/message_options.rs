@@ -38,7 +38,7 @@ fn submitted(fake: &Fake) -> Vec<(u32, EnqueueOptions)> {
     runs
 }
 
-async fn client_with_queue(broker: &std::sync::Arc<broker::Broker>, fake: &Fake) -> Client {
+async fn client_with_queue(broker: &std::sync::Arc<broker_core::Broker>, fake: &Fake) -> Client {
     let mut client = Client::connect(broker).await;
     client.declare("q").await;
     fake.clear_log();

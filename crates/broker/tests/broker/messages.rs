@@ -6,7 +6,7 @@ use amqp_codec::{
     ReplyCode,
     methods::queue::{Declare, DeclareOk, Delete, Purge},
 };
-use broker::{AdminError, Broker, ClientError, Moved, Settlement};
+use broker_core::{AdminError, Broker, ClientError, Moved, Settlement};
 use queue::Command;
 use replication::Metadata;
 use types::{FieldTable, FieldValue, QueueId};
@@ -43,28 +43,6 @@ async fn meddle(fake: &Fake, client: &mut Client, is_meant: fn(&Command) -> bool
         }
         fake.release();
         fake.hold();
-    }
-}
-
-#[tokio::test]
-async fn before_data_format_4_a_move_whose_answers_are_lost_loses_no_message() {
-    let is_enqueue: fn(&Command) -> bool = |command| matches!(command, Command::Enqueue(_));
-    let is_get: fn(&Command) -> bool = |command| matches!(command, Command::Get { .. });
-    let release: fn(&Fake) = Fake::release_without_answers;
-    for (is_meant, do_it, from, to) in [
-        (is_enqueue, release, 2, 2),
-        (is_enqueue, Fake::fail_held, 2, 0),
-        (is_get, Fake::release_without_answers, 2, 0),
-        (is_get, Fake::fail_held, 2, 0),
-    ] {
-        let (fake, broker) = Fake::start_in(capabilities::DataFormat::V3);
-        let mut client = Client::connect(&broker).await;
-        let [source, target] = queues(&fake, &mut client, &["a", "b"]).await;
-        fake.hold();
-        let moving = broker.move_messages(source, target, None);
-        let (moved, ()) = tokio::join!(moving, meddle(&fake, &mut client, is_meant, do_it));
-        assert_eq!(moved, Ok(Moved { messages: 0, stopped: Some(ClientError::Unavailable) }));
-        assert_eq!((bodies(&broker, source).await.len(), bodies(&broker, target).await.len()), (from, to));
     }
 }
 
@@ -158,6 +136,10 @@ async fn a_client_without_a_socket_is_refused_as_others_are() {
     assert_eq!(refused, ClientError::Refused { code: 404, text });
 }
 
-pub(crate) async fn open(broker: &Arc<Broker>, user: &str, vhost: &str) -> Result<broker::LocalClient, ClientError> {
+pub(crate) async fn open(
+    broker: &Arc<Broker>,
+    user: &str,
+    vhost: &str,
+) -> Result<broker_core::LocalClient, ClientError> {
     broker.open_client_as(&short(user), None, SocketAddr::from(([127, 0, 0, 1], 1)), &short(vhost)).await
 }

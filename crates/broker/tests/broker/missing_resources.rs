@@ -6,7 +6,7 @@ use amqp_codec::{
     ReplyCode,
     methods::{Method, basic, connection, exchange, queue},
 };
-use broker::Broker;
+use broker_core::Broker;
 use types::{FieldTable, ShortStr};
 
 use crate::{

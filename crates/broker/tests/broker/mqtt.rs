@@ -6,7 +6,7 @@ mod sessions;
 
 use std::{num::NonZeroU16, sync::Arc};
 
-use broker::{Broker, ProtocolConnection};
+use broker_core::{Broker, ProtocolConnection};
 use mqtt_codec::{Ack, AckKind, Connect, Packet, Property, Publish, Qos, Reason, Version};
 use protocol_mqtt::Config;
 

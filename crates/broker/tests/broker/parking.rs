@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use amqp_codec::methods::queue as queue_methods;
-use broker::Broker;
+use broker_core::Broker;
 use capabilities::DataFormat;
 use queue::{Command, DeadLetter, DeathReason, ParkCause};
 use replication::{DeadLetterBatch, Sessions};

@@ -1,7 +1,7 @@
 //! The group of a new queue, and the warnings about settings that it does not honour.
 
 use amqp_codec::methods::queue;
-use broker::NewQueue;
+use broker_core::NewQueue;
 use metadata::{Command, PutPolicy};
 use replication::Metadata;
 use types::{FieldTable, FieldValue, GroupId};

@@ -31,7 +31,7 @@ async fn request(asker: &mut Client, server: &mut Client) -> String {
     heard.properties.reply_to.unwrap().to_string_lossy()
 }
 
-async fn asker_and_server(broker: &std::sync::Arc<broker::Broker>) -> (Client, Client) {
+async fn asker_and_server(broker: &std::sync::Arc<broker_core::Broker>) -> (Client, Client) {
     let (mut asker, mut server) = (Client::connect(broker).await, Client::connect(broker).await);
     server.declare("requests").await;
     server.consume("requests", "s").await;

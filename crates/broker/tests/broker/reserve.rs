@@ -3,7 +3,7 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use amqp_codec::methods::{Method, basic, channel, queue};
-use broker::Broker;
+use broker_core::Broker;
 use types::{FieldTable, FieldValue};
 
 use crate::{

@@ -21,7 +21,7 @@ use std::{
 
 use amqp_codec::{Method, ReplyCode, methods::exchange, methods::queue};
 use auth::{Access, Kind};
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{Command, Permissions, PutUser, PutVhost, SetPermissions, SetTopicPermissions, TopicPermissions};
 use types::{FieldTable, FieldValue};
 

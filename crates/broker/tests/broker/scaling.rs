@@ -7,7 +7,7 @@ use amqp_codec::{
     BasicProperties,
     methods::{basic, channel, connection, exchange, queue, tx},
 };
-use broker::Broker;
+use broker_core::Broker;
 use test_support::Cost;
 use types::{FieldTable, FieldValue};
 

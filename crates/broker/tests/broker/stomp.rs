@@ -8,7 +8,7 @@ mod transactions;
 
 use std::sync::Arc;
 
-use broker::Broker;
+use broker_core::Broker;
 
 pub(crate) use self::peer::Peer;
 use crate::{client::Client, fake::Fake};

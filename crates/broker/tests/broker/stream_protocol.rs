@@ -10,7 +10,6 @@ mod listing;
 mod lost_answers;
 mod offsets;
 mod publish;
-mod released;
 mod rights;
 mod server;
 mod subscribe;
@@ -18,7 +17,7 @@ mod topology;
 
 use std::{sync::Arc, time::Duration};
 
-use broker::Broker;
+use broker_core::Broker;
 use capabilities::DataFormat;
 use metadata::{Command, Permissions, PutUser, SetPermissions};
 use test_streams::{Chunk, Code, Entry, Error, Frame, Request, Start};
@@ -36,8 +35,8 @@ const STREAM: &str = "s";
 /// The time after which a client concludes that the server has nothing to send.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// Format 2 has streams of its own, which the stream machine replaces.
-const FORMATS: [DataFormat; 2] = [DataFormat::V2, DataFormat::LATEST];
+/// The formats in which a node serves.
+const FORMATS: [DataFormat; 2] = [DataFormat::PREVIOUS, DataFormat::LATEST];
 
 /// Starts a broker with an empty stream, and connects to it.
 async fn start() -> (Arc<Fake>, Arc<Broker>, Client) {

@@ -6,7 +6,7 @@ use amqp_codec::{
     ReplyCode,
     methods::{queue, queue::BindOk},
 };
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{ClearTopicPermissions, Command, SetTopicPermissions, TopicPermissions};
 
 use crate::{

@@ -4,7 +4,6 @@ use amqp_codec::{
     ReplyCode,
     methods::{basic, connection, queue, tx},
 };
-use capabilities::DataFormat;
 use types::{FieldTable, FieldValue};
 
 use crate::{
@@ -13,10 +12,7 @@ use crate::{
 };
 
 /// The error of a commit with a message for the queue `full`. Commits are atomic from data format 4 on.
-const REJECTIONS: [(DataFormat, &str); 2] = [
-    (DataFormat::LATEST, "the transaction was rolled back: queue 'full' in vhost '/' is full: repeat it later"),
-    (DataFormat::V3, "partial tx completion"),
-];
+const REJECTION: &str = "the transaction was rolled back: queue 'full' in vhost '/' is full: repeat it later";
 
 /// Declares the queue `full`, which rejects every message.
 pub(crate) async fn declare_full(client: &mut Client) {
@@ -28,7 +24,7 @@ pub(crate) async fn declare_full(client: &mut Client) {
     client.expect::<queue::DeclareOk>().await;
 }
 
-async fn transactional(broker: &std::sync::Arc<broker::Broker>) -> Client {
+async fn transactional(broker: &std::sync::Arc<broker_core::Broker>) -> Client {
     let mut client = Client::connect(broker).await;
     client.declare("q").await;
     client.send(1, tx::Select {});
@@ -36,7 +32,7 @@ async fn transactional(broker: &std::sync::Arc<broker::Broker>) -> Client {
     client
 }
 
-async fn depth(broker: &std::sync::Arc<broker::Broker>) -> u32 {
+async fn depth(broker: &std::sync::Arc<broker_core::Broker>) -> u32 {
     Client::connect(broker).await.declare("q").await.message_count
 }
 
@@ -136,28 +132,15 @@ async fn a_commit_that_a_group_gives_up_is_in_doubt() {
 }
 
 #[tokio::test]
-async fn before_data_format_4_a_commit_that_a_group_gives_up_is_partial() {
-    let (fake, broker) = Fake::start_in(DataFormat::V3);
-    let mut client = transactional(&broker).await;
-    client.publish("", "q", "m");
-    fake.hold();
-    client.send(1, tx::Commit {});
-    fake.fail_held();
-    client.expect_channel_error(ReplyCode::PreconditionFailed, "partial tx completion").await;
-}
-
-#[tokio::test]
 async fn a_commit_of_which_a_queue_rejects_a_message_has_failed() {
-    for (format, text) in REJECTIONS {
-        let (_fake, broker) = Fake::start_in(format);
-        let mut client = transactional(&broker).await;
-        declare_full(&mut client).await;
-        client.publish("", "q", "a");
-        client.publish("", "full", "b");
-        client.send(1, tx::Commit {});
-        client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
-        assert_eq!(depth(&broker).await, u32::from(format == DataFormat::V3), "format {format}");
-    }
+    let (_fake, broker) = Fake::start();
+    let mut client = transactional(&broker).await;
+    declare_full(&mut client).await;
+    client.publish("", "q", "a");
+    client.publish("", "full", "b");
+    client.send(1, tx::Commit {});
+    client.expect_channel_error(ReplyCode::PreconditionFailed, REJECTION).await;
+    assert_eq!(depth(&broker).await, 0);
 }
 
 #[tokio::test]
@@ -204,28 +187,26 @@ async fn a_transaction_much_larger_than_what_may_be_in_flight_is_committed_in_pa
 
 #[tokio::test]
 async fn nothing_is_settled_when_a_part_of_a_large_commit_has_failed() {
-    for (format, text) in REJECTIONS {
-        let (_fake, broker) = Fake::start_in_with(format, |config| config.in_flight_bytes_max = 1024 * 1024);
-        let mut client = transactional(&broker).await;
-        declare_full(&mut client).await;
-        client.publish("", "q", "work");
-        client.send(1, tx::Commit {});
-        client.expect::<tx::CommitOk>().await;
-        client.consume("q", "c").await;
-        let (work, _) = client.expect_delivery().await;
-        client.send(1, basic::Cancel { consumer_tag: short("c"), no_wait: false });
-        client.expect::<basic::CancelOk>().await;
-        for _ in 0..30 {
-            client.publish("", "q", &"x".repeat(100 * 1024));
-        }
-        client.ack(work.delivery_tag, false);
-        client.publish("", "full", "m");
-        client.send(1, tx::Commit {});
-        client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
-        client.hang_up();
-        drop(client);
-        let mut other = Client::connect(&broker).await;
-        other.send(1, basic::Get { queue: short("q"), no_ack: true });
-        assert_eq!(other.hear().await.body, "work");
+    let (_fake, broker) = Fake::start_with(|config| config.in_flight_bytes_max = 1024 * 1024);
+    let mut client = transactional(&broker).await;
+    declare_full(&mut client).await;
+    client.publish("", "q", "work");
+    client.send(1, tx::Commit {});
+    client.expect::<tx::CommitOk>().await;
+    client.consume("q", "c").await;
+    let (work, _) = client.expect_delivery().await;
+    client.send(1, basic::Cancel { consumer_tag: short("c"), no_wait: false });
+    client.expect::<basic::CancelOk>().await;
+    for _ in 0..30 {
+        client.publish("", "q", &"x".repeat(100 * 1024));
     }
+    client.ack(work.delivery_tag, false);
+    client.publish("", "full", "m");
+    client.send(1, tx::Commit {});
+    client.expect_channel_error(ReplyCode::PreconditionFailed, REJECTION).await;
+    client.hang_up();
+    drop(client);
+    let mut other = Client::connect(&broker).await;
+    other.send(1, basic::Get { queue: short("q"), no_ack: true });
+    assert_eq!(other.hear().await.body, "work");
 }

@@ -7,7 +7,7 @@ use amqp_codec::{
     BasicProperties, ReplyCode,
     methods::{basic, channel, exchange, tx},
 };
-use broker::Broker;
+use broker_core::Broker;
 use types::{FieldTable, FieldValue};
 
 use crate::{

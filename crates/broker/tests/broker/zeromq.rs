@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use broker::Broker;
+use broker_core::Broker;
 use broker_core::ProtocolConnection;
 use bytes::BytesMut;
 use protocol_zeromq::ZeroMqConnection;

@@ -91,7 +91,7 @@ pub(super) fn act(client: &Client, command: &Disks, format: Format) -> Result<St
 }
 
 fn scrub(client: &Client, node: Option<&str>, rate: Option<u32>, wait: bool, format: Format) -> Result<String> {
-    // A 404 would not tell an unknown name from an older version.
+    // A 404 would not say what is unknown.
     if let Some(name) = node {
         let is_member = items(&client.get("cluster")?["nodes"]).iter().any(|node| node["name"] == name);
         ensure!(is_member, "there is no node '{}' in the cluster", visible(name));

@@ -28,7 +28,6 @@ mod status;
 mod streams;
 
 use std::{
-    sync::atomic::{AtomicBool, Ordering},
     thread,
     time::{Duration, Instant},
 };
@@ -38,13 +37,12 @@ use clap::Subcommand;
 use patterns::Expression;
 
 use self::{
-    documents::{Checked, Definitions, FeatureFlag, Link, Queue, read, read_definitions},
+    documents::{Definitions, Link, Queue, read, read_definitions},
     old::{Old, Options},
     shovels::{Clients, Phase},
     skipped::Skipped,
-    status::Status,
 };
-use crate::{client::Client, output::Format, terminal};
+use crate::{client::Client, output::Format};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The time for which a migration has to look complete. RabbitMQ's statistics and the shovels' view of their queues are
@@ -84,10 +82,6 @@ struct Migration<'a> {
     skipped: Skipped,
     /// The queues that the operator has named as delay queues.
     delay_pattern: Option<Expression>,
-    /// The policy keys by which queues behave as on RabbitMQ, as far as this cluster takes them.
-    order_keys: Option<fifo::Keys>,
-    /// Set if a node of this cluster has refused the newer keys of shovels.
-    has_older_nodes: AtomicBool,
 }
 
 pub(super) fn act(client: &Client, command: &Migrate, format: Format) -> Result<String> {
@@ -118,9 +112,7 @@ fn act_on(
         old: Old::connect(options)?,
         vhost,
         skipped: Skipped::load(client, vhost, &options.skip)?,
-        order_keys: fifo::available_keys(&read::<Vec<FeatureFlag>>("feature flags", &client.get("feature-flags")?)?),
         delay_pattern: delay_pattern.context("--delay-queues is not a valid pattern")?,
-        has_older_nodes: AtomicBool::new(false),
     };
     migration.check_clusters()?;
     match command {
@@ -146,27 +138,6 @@ impl Migration<'_> {
         self.includes(&queue.vhost) && definitions::why_left(queue, &self.skipped).is_none()
     }
 
-    fn has_older_nodes(&self) -> bool {
-        self.has_older_nodes.load(Ordering::Relaxed)
-    }
-
-    /// Returns whether a status is the first sign of an older node, so that the shovels have to be defined again.
-    fn note_older_nodes(&self, status: &Status) -> bool {
-        let is_news = !self.has_older_nodes() && status.has_problem(parameter::UNKNOWN_KEY);
-        if is_news {
-            self.use_older_keys();
-        }
-        is_news
-    }
-
-    fn use_older_keys(&self) {
-        self.has_older_nodes.store(true, Ordering::Relaxed);
-        terminal::complain(
-            "Warning: this cluster has nodes of an older version. Until they are upgraded, each queue needs its own \
-             connection, and neither length limits nor the order of classic queues are protected.",
-        );
-    }
-
     /// Returns the definitions of the old cluster and of the new one.
     fn definitions(&self) -> Result<(Definitions, Definitions)> {
         Ok((self.old.definitions()?, self.new_definitions()?))
@@ -181,13 +152,6 @@ impl Migration<'_> {
     }
 
     fn check_clusters(&self) -> Result<()> {
-        // A node of an older version does not know this path, and would store the shovels without running them.
-        self.new.get("quorate/links?columns=name")?;
-        let checked: Checked =
-            read("check of a shovel", &self.new.post_for("definitions-check", &parameter::probe())?)?;
-        if checked.refused.iter().any(|refused| refused.reason.contains(parameter::UNKNOWN_KEY)) {
-            self.use_older_keys();
-        }
         let other = self.old.get(shovels::CLUSTER_ID).ok();
         ensure!(other != Some(self.new.get(shovels::CLUSTER_ID)?), "--from names this cluster itself");
         self.vhost.map(|vhost| self.old.get(&format!("vhosts/{}", crate::client::part(vhost)))).transpose()?;
@@ -207,9 +171,6 @@ impl Migration<'_> {
         {
             thread::sleep(POLL_INTERVAL / 4);
             status = current()?;
-        }
-        if self.note_older_nodes(&status) {
-            return self.begin(phase, advice);
         }
         if let Some(trouble) = status.trouble() {
             bail!(

@@ -77,14 +77,7 @@ fn check(shards: &[Value], from: &Value, to: Option<u32>) -> Result<Option<Strin
 /// Spreads the leaders and prints the proposed moves. With `apply`, it then orders exactly those.
 pub(super) fn rebalance(client: &Client, apply: bool, format: Format) -> Result<String> {
     terminal::print(&(text(&client.post_for("cluster/rebalance", &json!({}))?["answer"]) + "\n"));
-    let proposal = match client.get("cluster/rebalance") {
-        // Nodes of older versions only spread leaders.
-        Err(error) if !apply => {
-            terminal::complain(&format!("warning: the node proposes no moves of queues: {error}"));
-            return Ok(String::new());
-        }
-        answer => answer?,
-    };
+    let proposal = client.get("cluster/rebalance")?;
     if proposal["measured"] == false {
         let why = "the node has not measured the load yet; try again in a few seconds";
         ensure!(!apply, why);

@@ -16,7 +16,7 @@ pub(super) fn run(client: &Client, vhost: &str, name: &str, format: Format) -> R
     // This comes first, since it waits for a leader that hangs, and the queue may be elsewhere by then.
     let progress = match client.get(&format!("quorate/{path}/progress")) {
         Ok(progress) => Some(progress),
-        // The node runs an older version, or the next request finds no queue.
+        // The next request says that there is no such queue.
         Err(Error::NotFound(_)) => None,
         Err(other) => return Err(other.into()),
     };

@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 use api_documents::{Listener, Node, ObjectTotals, Overview, Problems, Severity, Upgrade};
-use serde_json::Value;
 
 use super::upgrade;
 use crate::{
@@ -16,16 +15,16 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
     let mut overview = client.get("overview")?;
     let upgrade = match client.get("upgrade") {
         Ok(upgrade) => Some(upgrade),
-        // The user lacks the tag `monitoring`, or the node runs an older version.
-        Err(Error::Refused(_) | Error::NotFound(_)) => None,
+        // The user lacks the tag `monitoring`.
+        Err(Error::Refused(_)) => None,
         Err(other) => return Err(other.into()),
     };
     let round = super::backup::stored_round(client)?;
-    let problems = problems(client)?;
+    let problems = client.get("quorate/problems")?;
     if format != Format::Table {
         if let Some(fields) = overview.as_object_mut() {
             fields.extend(upgrade.map(|upgrade| ("upgrade".to_owned(), upgrade)));
-            fields.extend(problems.map(|problems| ("problems".to_owned(), problems)));
+            fields.insert("problems".to_owned(), problems);
             fields.extend(round.map(|round| ("stored_round".to_owned(), round)));
         }
         return Ok(serde_json::to_string_pretty(&overview)? + "\n");
@@ -40,10 +39,9 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
     };
     let age = round.and_then(|round| round["age_seconds"].as_u64());
     let round = age.map(|seconds| format!("{:<16}{} old\n", "Stored round", duration(seconds)));
-    let problems: Option<Problems> = problems.map(serde_json::from_value).transpose()?;
     Ok(summary(&overview, &node, upgrade.as_ref())
         + &round.unwrap_or_default()
-        + &problems.map(problem_lines).unwrap_or_default())
+        + &problem_lines(serde_json::from_value(problems)?))
 }
 
 /// Lists the alarms. Standard error tells of other problems, since no alarm does not mean that publishers are served.
@@ -52,25 +50,11 @@ pub(super) fn alarms(client: &Client) -> Result<String> {
     if !alarms.is_empty() {
         return Ok(alarms.join("\n") + "\n");
     }
-    if let Some(problems) = problems(client)? {
-        let Problems { problems, .. } = serde_json::from_value(problems)?;
-        if let Some(first) = problems.first() {
-            terminal::complain(&visible(&format!(
-                "Note: `quorate ctl status` lists problems. The first: {}",
-                first.cause
-            )));
-        }
+    let Problems { problems, .. } = serde_json::from_value(client.get("quorate/problems")?)?;
+    if let Some(first) = problems.first() {
+        terminal::complain(&visible(&format!("Note: `quorate ctl status` lists problems. The first: {}", first.cause)));
     }
     Ok("no alarms\n".to_owned())
-}
-
-/// Returns `None` if the node runs an older version.
-fn problems(client: &Client) -> Result<Option<Value>> {
-    match client.get("quorate/problems") {
-        Ok(problems) => Ok(Some(problems)),
-        Err(Error::NotFound(_)) => Ok(None),
-        Err(other) => Err(other.into()),
-    }
 }
 
 fn problem_lines(Problems { problems, omitted, unchecked_nodes }: Problems) -> String {
@@ -148,7 +132,7 @@ pub(super) fn totals(overview: &Overview) -> String {
     format!("{connections} connections, {channels} channels, {queues} queues, {consumers} consumers")
 }
 
-/// Describes the messages of the cluster. Those that streams retain are not ready; older nodes do not report them apart.
+/// Describes the messages of the cluster. Those that streams retain are not ready.
 pub(super) fn messages(overview: &Overview) -> String {
     let backlog = overview.backlog.as_ref().unwrap_or(&overview.queue_totals);
     let (Some(ready), Some(unacknowledged)) = (backlog.messages_ready, backlog.messages_unacknowledged) else {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::{
     client::{Client, part},
-    output::{Format, look_up},
+    output::Format,
 };
 
 /// Most queues that are asked for: more than a terminal has lines.
@@ -124,64 +124,19 @@ impl Figures {
     fn fetch(client: &Client, choice: &Choice) -> Result<Value> {
         let is_reversed = choice.order != Order::Name;
         let overview = client.get("overview")?;
-        let has_backlog = choice.order == Order::Messages && overview["backlog"].is_object();
         let queues = client.get(&format!(
             "queues?page=1&page_size={QUEUES_MAX}&sort={}&sort_reverse={is_reversed}&name={}&columns={COLUMNS}",
-            if has_backlog { "backlog.messages" } else { choice.order.field() },
+            if choice.order == Order::Messages { "backlog.messages" } else { choice.order.field() },
             part(&choice.filter),
         ))?;
         let nodes = client.get("nodes")?;
-        Ok(json!({"overview": overview, "nodes": nodes, "queues": chosen(&queues, choice)}))
+        Ok(json!({"overview": overview, "nodes": nodes, "queues": queues["items"]}))
     }
-}
-
-/// Returns the queues of an answer as they are wanted. Nodes of earlier versions answer with all, in an order of their own.
-fn chosen(answer: &Value, choice: &Choice) -> Vec<Value> {
-    let items = answer["items"].as_array().or_else(|| answer.as_array());
-    let filter = choice.filter.to_lowercase();
-    let is_wanted = |queue: &&Value| queue["name"].as_str().is_some_and(|name| name.to_lowercase().contains(&filter));
-    let mut queues: Vec<Value> = items.into_iter().flatten().filter(is_wanted).cloned().collect();
-    let figure = |queue: &Value| {
-        let is_retained = choice.order == Order::Messages && queue["type"] == "stream";
-        if is_retained { 0.0 } else { look_up(queue, choice.order.field()).as_f64().unwrap_or_default() }
-    };
-    if choice.order != Order::Name {
-        queues.sort_by(|a, b| figure(b).total_cmp(&figure(a)));
-    }
-    queues.truncate(QUEUES_MAX);
-    queues
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn names(queues: &[Value]) -> Vec<&str> {
-        queues.iter().filter_map(|queue| queue["name"].as_str()).collect()
-    }
-
-    #[test]
-    fn queues_are_in_the_wanted_order_whichever_version_answers() {
-        let all = json!([
-            {"name": "a", "messages": 1, "consumers": 3},
-            {"name": "Bee", "messages": 10, "message_stats": {"publish_details": {"rate": 0.5}}},
-            {"name": "be", "messages": 2, "message_stats": {"publish_details": {"rate": 7.0}}},
-        ]);
-        for answer in [json!({ "items": all }), all] {
-            let by = |order, filter: &str| chosen(&answer, &Choice { order, filter: filter.to_owned() });
-            assert_eq!(names(&by(Order::Messages, "")), ["Bee", "be", "a"]);
-            assert_eq!(names(&by(Order::Published, "BE")), ["be", "Bee"]);
-            assert_eq!(names(&by(Order::Consumers, "a")), ["a"]);
-            assert_eq!(names(&by(Order::Name, "")), ["a", "Bee", "be"]);
-        }
-        assert!(chosen(&Value::Null, &Choice::default()).is_empty());
-    }
-
-    #[test]
-    fn a_long_stream_does_not_displace_a_queue_with_a_backlog() {
-        let all = json!([{"name": "s", "type": "stream", "messages": 100}, {"name": "q", "messages": 1}]);
-        assert_eq!(names(&chosen(&all, &Choice::default())), ["q", "s"]);
-    }
 
     #[test]
     fn each_order_comes_up_in_turn() {

@@ -83,11 +83,7 @@ pub(super) fn state(status: &Status) -> String {
 /// Lists the nodes with their versions.
 pub(super) fn versions(status: &Status) -> String {
     let describe = |node: &NodeVersion| {
-        let version = match (&node.version, node.latest_data_format) {
-            (Some(version), _) => version.clone(),
-            (None, Some(format)) => format!("a version of data format {format}"),
-            (None, None) => "unknown".to_owned(),
-        };
+        let version = node.version.as_deref().unwrap_or("unknown");
         format!("{}: {version}{}", node.name, if node.running { "" } else { " (down)" })
     };
     status.nodes.iter().map(describe).collect::<Vec<_>>().join(", ")
@@ -134,6 +130,6 @@ mod tests {
     #[test]
     fn a_version_that_is_not_known_is_not_guessed() {
         let shown = versions(&status("finished", 5, false, Value::Null));
-        assert_eq!(shown, "a: 0.5.0, b: a version of data format 3, c: unknown (down)");
+        assert_eq!(shown, "a: 0.5.0, b: unknown, c: unknown (down)");
     }
 }

@@ -87,7 +87,12 @@ mod tests {
             vec![NodeId(1), NodeId(2)]
         }
 
-        fn ask(&self, _: NodeId, _: Bytes, _: Duration) -> BoxFuture<Result<Bytes, AskError>> {
+        fn request(
+            &self,
+            _: NodeId,
+            _: replication::requests::PeerRequest,
+            _: Duration,
+        ) -> BoxFuture<Result<Bytes, AskError>> {
             Box::pin(std::future::ready(self.0.lock().clone()))
         }
     }

@@ -29,7 +29,6 @@ impl Links {
     /// Returns all links of the cluster. One whose node does not answer is shown as starting.
     pub async fn list(&self) -> Vec<Status> {
         let plan = self.plan().await;
-        // While none is started, nodes of older versions may be members, and those do not know the question.
         let is_any_started = plan.links.values().any(|planned| planned.start.is_some());
         let mut activities = if is_any_started { self.ask_all(None).await } else { BTreeMap::new() };
         let groups = self.node.broker.groups();

@@ -42,6 +42,7 @@ pub(super) async fn around(
     let caller = Caller::authenticate(&parts, &app, rule.access).await?;
     authorize(&app, rule, &caller, &mut parts).await?;
     refuse_outdated(&app, rule, &caller)?;
+    refuse_unserved(&app, rule, parts.uri.path())?;
     let share = app.budgets.shares.of(caller.user.as_ref());
     if let Some(ConnectInfo(peer)) = parts.extensions.get::<ConnectInfo<Peer>>() {
         peer.count_against(&share).await?;
@@ -75,6 +76,14 @@ fn refuse_outdated(app: &App, rule: Rule, caller: &Caller) -> Result<(), Failure
     }
     let Some(why) = app.view.outdated() else { return Ok(()) };
     Err(Failure::unavailable(format!("{why}: start the other nodes, or run `quorate ctl` on this one with its token")))
+}
+
+/// Leaves only what is about the cluster itself, until that has a format in which this node serves.
+fn refuse_unserved(app: &App, rule: Rule, path: &str) -> Result<(), Failure> {
+    let Some(why) = app.view.unserved_format() else { return Ok(()) };
+    let topic = path.trim_start_matches("/api").split('/').nth(1).unwrap_or_default();
+    let is_open = rule.is_metrics || ["upgrade", "cluster", "health", "nodes", "overview", "whoami"].contains(&topic);
+    if is_open || path.ends_with("/quorate/problems") { Ok(()) } else { Err(Failure::unavailable(why)) }
 }
 
 async fn authorize(app: &App, rule: Rule, caller: &Caller, parts: &mut Parts) -> Result<(), Failure> {

@@ -44,7 +44,11 @@ pub(super) fn routes() -> Routes {
         .at("/feature-flags")
         .get(Monitoring, "Lists the feature flags and their states", flags)
         .at("/feature-flags/{name}/enable")
-        .put(Administrator, "Enables a flag that all nodes support; most are enabled automatically then", enable)
+        .put(
+            Administrator,
+            "Enables a flag that all nodes support; that happens by itself unless the upgrade is held",
+            enable,
+        )
         .at("/deprecated-features")
         .get(Monitoring, "Lists features that RabbitMQ has deprecated; Quorate permits them", deprecated)
         .at("/deprecated-features/used")

@@ -3,7 +3,7 @@
 use api_documents::{NodeVersion, Upgrade};
 use axum::extract::State;
 use capabilities::{DataFormat, Level};
-use replication::{Hold, MemberVersion};
+use replication::MemberVersion;
 
 use super::disks::replication;
 use crate::{
@@ -46,24 +46,18 @@ async fn status(State(app): State<App>) -> Outcome {
         state: state.to_owned(),
         hold: status.has_stored_hold,
         waiting: status.obstacle(),
-        nodes: status.members.into_iter().map(|member| node_version(&app, member)).collect(),
+        nodes: status.members.into_iter().map(node_version).collect(),
     })
 }
 
-fn node_version(app: &App, member: MemberVersion) -> NodeVersion {
-    // Older nodes have their version only in their statistics. Those come seconds late, so after a downgrade they are still
-    // the ones of this version.
-    let from_statistics = || {
-        let version = app.statistics.document_of(member.node.0)?["quorate_version"].as_str()?.to_owned();
-        (version != app.view.product().build_version).then_some(version)
-    };
+fn node_version(member: MemberVersion) -> NodeVersion {
     // The formats of a later version are not known here.
     let level = member.level.filter(|level| Level::OWN.includes(*level));
     NodeVersion {
         running: member.is_up,
-        version: member.release.or_else(from_statistics),
+        version: member.release,
         latest_data_format: level.map(|level| level.format().number()),
-        holds_upgrade: member.hold != Hold::None,
+        holds_upgrade: member.holds_upgrade,
         name: member.name,
     }
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashSet};
 
 use auth::Algorithm;
 use axum::extract::{Path, State};
-use capabilities::Capability;
 use metadata::{Change, Command, PasswordHash, Permissions, PutUser, Reply, SetPermissions, SetUserLimit, UserLimit};
 use serde::Deserialize;
 use serde_json::Value;
@@ -109,12 +108,6 @@ async fn put(
     };
     // Everything is checked before anything is changed.
     let mut more = limits(&user, &wanted.limits)?;
-    if let Some(quota) = more.iter().find(|command| command.quota().is_some())
-        && app.broker.require(Capability::Quotas).is_err()
-    {
-        // The broker refuses it, and names the feature flag.
-        app.broker.change(quota.clone()).await?;
-    }
     if app.broker.read_metadata().user(user.as_bytes()).is_none() {
         more.extend(permissions(&app, &user, wanted.permissions.as_ref())?);
     }

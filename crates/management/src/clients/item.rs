@@ -10,7 +10,8 @@ use broker_core::{
 use serde_json::{Map, Value, json};
 use types::{QueueId, Timestamp};
 
-use super::{Id, channel, connection, consumer, places::Place, stream};
+use super::{channel, connection, consumer, places::Place, stream};
+use crate::view::question::Id;
 use crate::{
     json::merge,
     list::{ListQuery, SortKey},

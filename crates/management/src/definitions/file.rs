@@ -15,7 +15,6 @@ use std::{
 };
 
 use broker_core::{AdminError, Broker};
-use capabilities::Capability;
 use metadata::{Command, PutGlobalParameter};
 use replication::{Metadata, Replication};
 use serde_json::Value;
@@ -161,10 +160,6 @@ impl Definitions {
         for document in &self.documents {
             let imported = document.import(broker, self.file.strict).await;
             refused += imported.map_err(|cause| DefinitionsError::new(&document.path, cause))?;
-        }
-        if refused > 0 && replication.member_without(Capability::Senders.requirement()).is_some() {
-            // It may be taken when all nodes are upgraded, so the next one that starts tries again.
-            return Ok(());
         }
         let put = PutGlobalParameter { name: ShortStr::from_static(HASH), value: self.hash.clone() };
         let saved = broker.change(Command::PutGlobalParameter(put)).await;

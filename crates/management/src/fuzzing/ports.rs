@@ -16,8 +16,8 @@ use metrics_exporter_prometheus::PrometheusBuilder;
 use tower::ServiceExt;
 
 use crate::{
+    NodeAccess,
     listener::Peer,
-    node::combined::{Adapter, View},
     routes,
     server::Server,
     starting::{self, Entrance},
@@ -52,14 +52,10 @@ pub struct Answer {
 
 impl Ports {
     /// Builds the routers. `token` is the bearer token with administrator rights.
-    pub fn new(view: Arc<dyn View>, broker: Arc<Broker>, token: &str) -> Self {
+    pub fn new(view: Arc<dyn NodeAccess>, broker: Arc<Broker>, token: &str) -> Self {
         let prometheus = PrometheusBuilder::new().build_recorder().handle();
         let entrance = Arc::new(Entrance::new(prometheus.clone()));
-        entrance.open(routes::router(Server::new(prometheus, 1).app(
-            Arc::new(Adapter(view)),
-            broker,
-            token.to_owned(),
-        )));
+        entrance.open(routes::router(Server::new(prometheus, 1).app(view, broker, token.to_owned())));
         Ports {
             management: starting::router(Arc::clone(&entrance), "/mq".into()),
             metrics: starting::metrics_router(entrance),

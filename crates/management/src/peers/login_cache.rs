@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use broker_core::{Broker, LoginCursor};
-use capabilities::Capability;
 use futures_util::future::join_all;
 use replication::{PeerAsk, Replication, requests::ManagementRequest};
 use telemetry::{Shutdown, task::TaskKind};
@@ -36,7 +35,7 @@ pub async fn follow_login_caches(broker: Arc<Broker>, peers: Replication, shutdo
 
 async fn round(broker: &Broker, peers: &Replication, cursors: &mut BTreeMap<NodeId, LoginCursor>) {
     let mut others = peers.nodes();
-    others.retain(|node| *node != peers.node() && peers.peer_has(*node, Capability::SharedLogins));
+    others.retain(|node| *node != peers.node() && peers.is_live(*node));
     cursors.retain(|node, _| others.contains(node));
     for node in others {
         cursors.entry(node).or_default();

@@ -142,14 +142,10 @@ impl From<StoredRequest> for StoredQuestion {
 
 #[cfg(test)]
 mod tests {
-    use replication::requests::{ManagementRequest, PeerRequest, released};
-    use serde_json::{Value, json};
-
     use super::*;
 
-    /// The questions still have the serde attributes with which earlier releases send them.
     #[test]
-    fn a_question_for_clients_arrives_unchanged_in_both_encodings() {
+    fn a_question_for_clients_arrives_unchanged() {
         let kinds = (0..).map_while(clients_of);
         let selections = [ClientSelection::Places(usize::MAX), ClientSelection::Items(vec![(1, 2, 3)])];
         for (number, (what, wanted)) in kinds.zip(selections.into_iter().cycle()).enumerate() {
@@ -168,12 +164,7 @@ mod tests {
                 ..ClientsQuestion::all(what, text("q"))
             };
             let request = ClientsRequest::from(question.clone());
-            assert_eq!(clients_question(request.clone()).as_ref(), Some(&question));
-
-            let request = PeerRequest::from(ManagementRequest::Clients(request));
-            let sent = json!({"clients": question});
-            assert_eq!(serde_json::from_slice::<Value>(&released::encode(&request)).unwrap(), sent);
-            assert_eq!(released::decode(sent.to_string().as_bytes()), Some(request));
+            assert_eq!(clients_question(request).as_ref(), Some(&question));
         }
     }
 }

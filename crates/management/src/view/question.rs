@@ -1,7 +1,6 @@
 //! What one node asks another of its clients: first which there are, in order, then those that are shown.
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::ClientsOf;
 
@@ -49,15 +48,6 @@ pub enum ClientSelection {
 
 /// What a thing is known by on its node: the numbers of its connection, its channel and itself.
 pub(crate) type Id = (u64, u16, u32);
-
-/// Another node's answer.
-#[derive(Clone, Debug)]
-pub enum ClientsAnswer {
-    /// The answer, encoded.
-    Told(bytes::Bytes),
-    /// All that the node has: it is of an older version, and cannot be asked for less.
-    All(Vec<Value>),
-}
 
 impl ClientsQuestion {
     /// Asks for all of a kind, as the query of a request wants them.

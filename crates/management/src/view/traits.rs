@@ -12,8 +12,7 @@ use types::{GroupId, QueueId};
 
 use super::{
     AlarmView, BoxFuture, ClusterOrder, ClusterView, EventsQuestion, LoginsOf, LostMajorityView, OrderError,
-    ProcessView, ProductView, QueueView, ReplicaView, StatisticsQuestion, StoredQuestion,
-    question::{ClientsAnswer, ClientsQuestion},
+    ProcessView, ProductView, QueueView, ReplicaView, StatisticsQuestion, StoredQuestion, question::ClientsQuestion,
 };
 
 /// All that the HTTP server needs of the node. It is implemented for each type that has the parts.
@@ -26,6 +25,11 @@ impl<T: Health + Topology + LocalReplicas + LocalProcess + Peers + Control + Sen
 
 /// The checks behind probes and alarms.
 pub trait Health {
+    /// Says why the node serves no client because of the cluster's data format; `None` if it may.
+    fn unserved_format(&self) -> Option<String> {
+        None
+    }
+
     /// Returns whether clients may be sent to this node.
     ///
     /// # Errors
@@ -125,7 +129,7 @@ pub trait Peers {
 
     /// Asks another node for some of its clients (`None`: all others), and returns the answers that come, each with the
     /// node's id. Waits for the network.
-    fn ask_clients(&self, node: Option<u64>, question: ClientsQuestion) -> BoxFuture<Vec<(u64, ClientsAnswer)>>;
+    fn ask_clients(&self, node: Option<u64>, question: ClientsQuestion) -> BoxFuture<Vec<(u64, bytes::Bytes)>>;
 
     /// Returns what another node has counted of its logins; `None` when it does not answer. Waits for the network.
     fn logins(&self, node: u64, what: LoginsOf) -> BoxFuture<Option<Value>>;

@@ -15,8 +15,7 @@ use broker_core::{
     Broker,
     listing::{Link, LinkSession},
 };
-use management::{ClientsAnswer, ClientsQuestion, ImportProgress, PeerRequestHandler};
-use replication::{RequestHandler, requests::ManagementRequest};
+use management::{ImportProgress, PeerRequestHandler};
 use serde_json::{Value, json};
 
 use self::client::{Client, consume, short};
@@ -31,26 +30,6 @@ const OWNER: Option<(&str, &str)> = Some(("owner", "pw"));
 const OTHER: Option<(&str, &str)> = Some(("other", "pw"));
 const MONITOR: Option<(&str, &str)> = Some(("monitor", "pw"));
 
-/// Another node, as a fake view reaches it.
-#[derive(Debug)]
-pub(crate) enum Neighbour {
-    /// It understands all questions.
-    New(PeerRequestHandler),
-    /// It only tells everything.
-    Old(Vec<Value>),
-}
-
-impl Neighbour {
-    pub(crate) async fn answer(&self, question: ClientsQuestion) -> ClientsAnswer {
-        match self {
-            Neighbour::New(answers) => {
-                ClientsAnswer::Told(answers.handle(ManagementRequest::Clients(question.into())).await)
-            }
-            Neighbour::Old(items) => ClientsAnswer::All(items.clone()),
-        }
-    }
-}
-
 /// A broker with the users `owner` and `other`, who may use `/`, and `monitor`.
 fn site() -> (Arc<Fake>, Arc<Broker>) {
     let (fake, broker) = Fake::start();
@@ -61,7 +40,7 @@ fn site() -> (Arc<Fake>, Arc<Broker>) {
     (fake, broker)
 }
 
-async fn start(broker: &Arc<Broker>, neighbours: Vec<Neighbour>) -> Server {
+async fn start(broker: &Arc<Broker>, neighbours: Vec<PeerRequestHandler>) -> Server {
     serve(crate::Fake { neighbours: Arc::new(neighbours), ..crate::Fake::default() }, Arc::clone(broker)).await
 }
 
@@ -175,7 +154,7 @@ async fn users_see_and_close_their_own_connections_and_monitors_see_all() {
         }
     }
     for more in ["", "/channels", "/sessions"] {
-        for (user, expected) in [(OWNER, 200), (OTHER, 401), (MONITOR, 200), (ADMIN, 200)] {
+        for (user, expected) in [(OWNER, 200), (OTHER, 404), (MONITOR, 200), (ADMIN, 200)] {
             assert_eq!(get(&server, user, &format!("{}{more}", path(2))).await.0, expected, "{more} as {user:?}");
         }
         assert_eq!(get(&server, ADMIN, &format!("{}{more}", path(9))).await.0, 404, "{more}");
@@ -183,8 +162,9 @@ async fn users_see_and_close_their_own_connections_and_monitors_see_all() {
     for (user, expected) in [(OWNER, 200), (OTHER, 401), (MONITOR, 200)] {
         assert_eq!(get(&server, user, "/api/connections/username/owner").await.0, expected, "{user:?}");
     }
-    for user in [OTHER, MONITOR] {
-        assert_eq!(ask(&server, user, &format!("DELETE {}", path(2)), "").await.0, 401);
+    // Who does not see a connection does not learn that it exists.
+    for (user, expected) in [(OTHER, 404), (MONITOR, 401)] {
+        assert_eq!(ask(&server, user, &format!("DELETE {}", path(2)), "").await.0, expected);
         assert_eq!(ask(&server, user, "DELETE /api/connections/username/owner", "").await.0, 401);
     }
     assert_eq!((own.heard_so_far().await, other.heard_so_far().await), (vec![], vec![]));
@@ -206,8 +186,7 @@ async fn sessions_are_shown_through_any_node_to_those_who_see_the_connection() {
         turn: Arc::new(ImportProgress::new(false)),
         statistics: None,
     };
-    let old = json!({"name": name(4), "user": "owner", "vhost": "/"});
-    let server = start(&here, vec![Neighbour::New(answers), Neighbour::Old(vec![old])]).await;
+    let server = start(&here, vec![answers]).await;
     let sessions = |host| format!("{}/sessions", path(host));
 
     let (status, shown) = get(&server, OWNER, &sessions(3)).await;
@@ -215,10 +194,8 @@ async fn sessions_are_shown_through_any_node_to_those_who_see_the_connection() {
     let link = &shown[0]["incoming_links"][0];
     assert_eq!((&link["link_name"], &link["credit"]), (&json!("<b>orders</b>"), &json!(5)));
     assert_eq!(get(&server, MONITOR, &sessions(3)).await, (200, shown));
-    assert_eq!(get(&server, OTHER, &sessions(3)).await.0, 401);
-    for host in [2, 4] {
-        assert_eq!(get(&server, OWNER, &sessions(host)).await, (200, json!([])));
-    }
+    assert_eq!(get(&server, OTHER, &sessions(3)).await.0, 404);
+    assert_eq!(get(&server, OWNER, &sessions(2)).await, (200, json!([])));
 }
 
 #[tokio::test]
@@ -249,6 +226,8 @@ async fn a_page_is_made_of_what_all_nodes_have() {
     for host in [3, 5] {
         clients.push(connect(&there, "other", host).await);
     }
+    clients.push(connect(&there, "owner", 7).await);
+    clients[5].open_channel(2).await;
     for channel in [2, 3] {
         clients[3].open_channel(channel).await;
     }
@@ -258,8 +237,7 @@ async fn a_page_is_made_of_what_all_nodes_have() {
         turn: Arc::new(ImportProgress::new(false)),
         statistics: None,
     };
-    let old = json!({"name": name(7), "user": "owner", "vhost": "/", "node": "node3", "channels": 2, "ssl": false});
-    let server = start(&here, vec![Neighbour::New(new), Neighbour::Old(vec![old])]).await;
+    let server = start(&here, vec![new]).await;
     let all: Vec<String> = (2..=7).map(name).collect();
     assert_eq!(names(&get(&server, ADMIN, "/api/connections").await.1), all);
     for (query, total, filtered, hosts) in [

@@ -1,5 +1,6 @@
 //! RabbitMQ's health checks: their codes and fields, with a login and without one.
 
+use management::CriticalGroup;
 use serde_json::{Value, json};
 
 use super::*;
@@ -208,7 +209,8 @@ async fn the_checks_of_older_tools_and_the_status_of_a_vhost_need_a_majority() {
             let (status, answer) = asked.send("GET", path).await;
             assert_eq!((status, &answer["groups"]), (503, &json!([group])), "{path}");
         }
-        let request = "GET /metrics/detailed?family=vhost_status HTTP/1.1\r\nhost: localhost\r\n\r\n";
+        let request = "GET /metrics/detailed?family=vhost_status HTTP/1.1\r\nhost: localhost\r\n\
+                       authorization: Bearer secret\r\n\r\n";
         let (_, _, page) = send(&asked.server, request).await;
         assert!(page.contains(&format!("rabbitmq_cluster_vhost_status{{vhost=\"/\"}} {metric}")), "{page}");
     }

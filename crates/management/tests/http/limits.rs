@@ -32,18 +32,6 @@ async fn every_quota_survives_an_export_and_an_import() {
 }
 
 #[tokio::test]
-async fn a_request_with_a_quota_changes_nothing_without_the_feature_flag() {
-    let (_fake, server) = crate::rights::site_in(capabilities::DataFormat::V3).await;
-    let limits = json!({"max-connections": 1, "max-exchanges": 1});
-    let body = json!({"value": limits, "limits": limits, "tags": "", "password": "p"});
-    for route in [PARAMETER, "PUT /api/users/u"] {
-        let (status, why) = call(&server, route, &body).await;
-        assert!(status == 400 && why.to_string().contains("data_format_4"), "{route}: {status} {why}");
-        assert_eq!(call(&server, &route.replace("PUT", "GET"), &Value::Null).await.0, 404);
-    }
-}
-
-#[tokio::test]
 async fn declarations_count_against_the_calling_user() {
     for (quota, route) in [
         ("max-exchanges", "PUT /api/exchanges/%2F/e"),
@@ -83,7 +71,7 @@ async fn usage_is_shown_to_the_tenant_and_to_monitoring() {
     }
     let all = ok(&server, "GET /api/quorate/vhost-limits/%2F", Value::Null).await;
     assert_eq!(all[0], json!({"vhost": "/", "name": "max-connections", "value": null, "usage": null}));
-    let (_, page) = ask(&server, None, "GET /metrics", "").await;
+    let (_, page) = ask(&server, Some(("guest", "guest")), "GET /metrics", "").await;
     assert!(page.contains(r#"quorate_limit_usage{vhost="/",limit="max-exchanges"} 1"#), "{page}");
     assert!(page.contains(r#"quorate_limit_value{user="management /",limit="max-channels"} 7"#), "{page}");
 }

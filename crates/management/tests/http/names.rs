@@ -369,8 +369,8 @@ async fn definitions_of_a_vhost_go_into_another() {
 
 #[tokio::test]
 async fn tools_learn_what_they_ask_first() {
-    // In the first format, so that there are flags to enable.
-    let (_fake, server) = crate::rights::site_in(capabilities::DataFormat::V1).await;
+    // In the previous format, so that there is a flag to enable.
+    let (_fake, server) = crate::rights::site_in(capabilities::DataFormat::PREVIOUS).await;
     for (route, expected) in [
         ("GET /api/version", json!("4.3.0")),
         ("GET /api/auth", json!({"oauth_enabled": false})),
@@ -385,10 +385,7 @@ async fn tools_learn_what_they_ask_first() {
     let (_, flags) = admin(&server, "GET /api/feature-flags", "").await;
     for flag in flags.as_array().unwrap() {
         // Only a node's own start switches the data format by itself.
-        let is_format = matches!(
-            flag["name"].as_str(),
-            Some("data_format_3" | "named_stream_state" | "data_format_4" | "data_format_5" | "data_format_6")
-        );
+        let is_format = flag["name"] == "data_format_6";
         assert_eq!(flag["state"], if is_format { "disabled" } else { "enabled" }, "{flag}");
         let route = format!("PUT /api/feature-flags/{}/enable", flag["name"].as_str().unwrap());
         check(&server, &[(&route, "{}", 204)]).await;

@@ -1,20 +1,14 @@
 //! Super streams, stored offsets, and the clients of streams. `clients/python/tests` has those of the stream protocol.
 
-use std::sync::Arc;
-
 use amqp_codec::methods::basic;
 use serde_json::{Value, json};
 use types::{FieldTable, FieldValue};
 
 use crate::{
     Server,
-    clients::{
-        Neighbour,
-        client::{Client, consume, short},
-    },
+    clients::client::{Client, consume, short},
     queues::{call, start},
-    rights::{ask, fake::Fake, permit, put_user, site},
-    serve,
+    rights::{ask, permit, put_user, site},
 };
 
 const SUPER: &str = "/api/stream/super-streams/%2F/p";
@@ -182,20 +176,7 @@ async fn a_stream_has_offsets_and_no_backlog_and_its_consumer_has_a_lag() {
     assert_eq!(consumers, json!([{"offset": 1, "offset_lag": 3}]));
 
     let query = "family=stream_consumer_metrics&family=stream_consumer_lag";
-    let (_, page) = ask(&server, None, &format!("GET /metrics/detailed?{query}"), "").await;
+    let (_, page) = ask(&server, Some(("guest", "guest")), &format!("GET /metrics/detailed?{query}"), "").await;
     assert!(page.contains(r#"rabbitmq_detailed_stream_consumer_max_offset_lag{vhost="/",queue="s"} 3"#), "{page}");
     assert!(page.contains(r#"channel="1",consumer="a\"b",name=""} 3"#), "{page}");
-}
-
-#[tokio::test]
-async fn stream_connections_include_those_of_older_nodes_and_no_others() {
-    let (_fake, broker) = Fake::start();
-    let _over_amqp = Client::connect(&broker).await;
-    let connection =
-        |name: &str, protocol: &str| json!({"name": name, "vhost": "/", "user": "u", "protocol": protocol});
-    let old = Neighbour::Old(vec![connection("a", "AMQP 0-9-1"), connection("b", "stream")]);
-    let server = serve(crate::Fake { neighbours: Arc::new(vec![old]), ..crate::Fake::default() }, broker).await;
-    assert_eq!(get(&server, "/api/stream/connections/%2F").await, json!([connection("b", "stream")]));
-    assert_eq!(get(&server, "/api/stream/connections/%2F/b/consumers").await, json!([]));
-    assert_eq!(status(&server, "GET", "/api/stream/connections/%2F/a", Value::Null).await, 404);
 }

@@ -1,7 +1,7 @@
 //! Golden records of data formats 2 and 3.
 
 use bytes::{Bytes, BytesMut};
-use message::{BasicProperties, FILTER_HEADER, Format, Layout, Stored, StreamRecords};
+use message::{BasicProperties, FILTER_HEADER, Format, Stored, StreamRecords};
 use types::{BlobBuilder, RecordError, ShortStr};
 
 use crate::{text, with_headers};
@@ -21,11 +21,11 @@ const AMQP091: &[u8] = b"\x01x\x01k\x02\0\0\0\0\0body";
 /// A routed message of AMQP 1.0 that is a dead letter: an empty header, then the data `m`.
 const ROUTED: &[u8] = b"\x01x\x01k\x04\0\0\xa0\x01\0\x53\x70\x45\0\x53\x75\xa0\x01m";
 
-fn written(layout: Layout) -> Vec<Bytes> {
+fn written() -> Vec<Bytes> {
     let (mut blob, message, filter) = (BlobBuilder::default(), Bytes::from("m"), Bytes::from("f"));
-    StreamRecords::new(layout, None).push_message(&mut blob, &message, b"S");
-    StreamRecords::new(layout, Some(&filter)).push_message(&mut blob, &message, b"");
-    StreamRecords::new(layout, None).push_compressed(&mut blob, &Bytes::from("z"), 2, b"");
+    StreamRecords::new(None).push_message(&mut blob, &message, b"S");
+    StreamRecords::new(Some(&filter)).push_message(&mut blob, &message, b"");
+    StreamRecords::new(None).push_compressed(&mut blob, &Bytes::from("z"), 2, b"");
     let blob = blob.finish();
     (0..blob.slot_count()).map(|slot| blob.record(slot).unwrap()).collect()
 }
@@ -36,8 +36,7 @@ fn decode(record: &'static [u8]) -> Stored {
 
 #[test]
 fn stream_records_have_the_bytes_of_their_data_format() {
-    assert_eq!(written(Layout::ReservedExchange), FORMAT_2);
-    assert_eq!(written(Layout::FormatByte), FORMAT_3);
+    assert_eq!(written(), FORMAT_3);
 }
 
 #[test]

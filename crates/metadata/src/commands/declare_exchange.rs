@@ -1,10 +1,8 @@
 //! `DeclareExchange` creates an exchange, or checks that the existing one is equivalent.
 
-use capabilities::Capability;
-
 use crate::{
     Change, Event, Exchange, ExchangeKind, Machine, Refusal, Reply, Resource, command::DeclareExchange, compact,
-    equivalence, exchange_arguments, history,
+    equivalence, exchange_arguments, format::Rule, history,
 };
 
 pub(crate) fn apply(machine: &mut Machine, c: &DeclareExchange, events: &mut Vec<Event>) -> Result<Reply, Refusal> {
@@ -37,7 +35,7 @@ pub(crate) fn known(machine: &Machine, c: &DeclareExchange) -> Option<Reply> {
 /// Returns the type of the exchange to create, or `None` when an equivalent one exists.
 pub(crate) fn check(machine: &Machine, c: &DeclareExchange) -> Result<Option<ExchangeKind>, Refusal> {
     // Until all nodes know the type, all replicas refuse it alike.
-    let is_known = |kind: &ExchangeKind| *kind != ExchangeKind::FederationUpstream || machine.has(Capability::Links);
+    let is_known = |kind: &ExchangeKind| *kind != ExchangeKind::FederationUpstream || machine.has(Rule::Links);
     let kind = ExchangeKind::parse(c.kind.as_bytes())
         .filter(is_known)
         .ok_or_else(|| Refusal::UnknownExchangeType(c.kind.clone()))?;

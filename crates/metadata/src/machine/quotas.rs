@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use capabilities::Capability;
 use types::{ShortStr, Timestamp};
 
 use super::{Machine, bindings::Row};
@@ -170,8 +169,7 @@ impl Machine {
     fn needs_subscriber(&self, command: &Command) -> bool {
         let Command::Bind(bind) = command else { return false };
         let (vhost, Target::Queue(queue)) = (bind.vhost.as_bytes(), &bind.destination) else { return false };
-        self.has(Capability::SubscriberRecords)
-            && self.is_topic_exchange(vhost, bind.source.as_bytes())
+        self.is_topic_exchange(vhost, bind.source.as_bytes())
             && self.queue(vhost, queue.as_bytes()).is_none_or(|queue| queue.owner.is_none())
     }
 

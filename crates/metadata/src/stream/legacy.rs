@@ -1,9 +1,7 @@
 //! Streams in data format 2, which stored a stream as a `quorum` queue whose argument `x-queue-type` says `stream`.
 
-use capabilities::Capability;
-
 use super::is_asked;
-use crate::{Machine, Queue, QueueType};
+use crate::{Machine, Queue, QueueType, format::Rule};
 
 /// Format 2 takes streams from the cluster's first signing key on.
 pub(super) fn has_streams(machine: &Machine) -> bool {
@@ -12,7 +10,7 @@ pub(super) fn has_streams(machine: &Machine) -> bool {
 
 /// Returns a queue as it is stored. Until the cluster adopts format 3, older nodes have to read it.
 pub(crate) fn stored(machine: &Machine, mut queue: Queue) -> Queue {
-    if queue.is_stream() && !machine.has(Capability::StreamMachine) {
+    if queue.is_stream() && !machine.has(Rule::StreamMachine) {
         queue.declared_type = QueueType::Quorum;
     }
     queue

@@ -62,12 +62,10 @@ fn a_policy_may_spare_names_by_look_around() {
     let mut world = World::new();
     world.declare(queue("orders"));
     world.declare(queue("spare.orders"));
-    assert!(!world.machine.has_look_around());
     let spares = Command::PutPolicy(ttl("p", r"^(?!spare\.).*", 5));
-    assert!(spares.has_look_around() && world.machine.refusal_now(&spares).is_none());
+    assert!(world.machine.refusal_now(&spares).is_none());
     assert_eq!(done(world.apply(spares)), Change::Created);
     assert_eq!((ttl_of(&world, "orders"), ttl_of(&world, "spare.orders")), (Some(5), None));
-    assert!(world.machine.has_look_around());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! When a cluster takes streams, and how it stores them.
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use metadata::{Command, DeclareQueue, Machine, PutGlobalParameter, QueueType, Record, Refusal, senders::KEY_PREFIX};
 use types::ShortStr;
 
@@ -21,22 +21,11 @@ fn streams_are_refused_in_format_1_and_need_no_signing_key_in_format_3() {
     let mut world = World::in_format_1();
     assert!(matches!(world.refused(Command::DeclareQueue(stream())), Refusal::InvalidArg { .. }));
     world.apply(Command::adopt(DataFormat::V3));
-    assert!(world.machine.has(Capability::StreamMachine) && !world.machine.cluster().is_recorded());
+    assert!(world.machine.has(DataFormat::V3) && !world.machine.cluster().is_recorded());
     let id = world.declare(stream());
     assert_eq!(world.machine.queue_by_id(id).map(|queue| queue.declared_type), Some(QueueType::Stream));
     let transient = DeclareQueue { name: ShortStr::from_static("t"), durable: false, ..stream() };
     assert!(matches!(world.refused(Command::DeclareQueue(transient)), Refusal::InvalidProperty { .. }));
-}
-
-#[test]
-fn only_a_valid_declaration_of_a_new_stream_would_create_one() {
-    let mut world = World::new();
-    let creates = |world: &World, declare| world.machine.would_create_stream(&Command::DeclareQueue(declare));
-    assert!(creates(&world, stream()));
-    assert!(!creates(&world, queue("s")));
-    assert!(!creates(&world, DeclareQueue { auto_delete: true, ..stream() }));
-    world.declare(queue("s"));
-    assert!(!creates(&world, stream()));
 }
 
 #[test]

@@ -132,7 +132,7 @@ fn build(
     options.memory_bytes = server::store_memory_bytes(config);
     options.keys = config.seal_keys()?;
     let store = RocksStore::open(path, options).with_context(|| format!("cannot create {}", path.display()))?;
-    store.raise_format(contents.metadata.data_format().at_least(capabilities::Capability::PartialRestore.format()))?;
+    store.raise_format(contents.metadata.data_format().at_least(capabilities::DataFormat::PREVIOUS))?;
     let store: Arc<dyn LogStore> = store;
     Ok(restore::into_store(contents, cluster, &store)?)
 }

@@ -5,7 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a helper that fails fails its test")]
 
 use bytes::Bytes;
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use metadata::QueueType;
 use proto::{chunk, metadata as meta, stream_query};
 use queue::{At, Chunk, Command, Machine, Outcome};
@@ -71,7 +71,7 @@ fn a_checkpoint_of_format_2_is_whole_before_and_after_the_switch() {
     assert_whole(&machine);
     assert_eq!(machine.snapshot(), stored, "older nodes read what is written before the switch");
     apply(&mut machine, Chunk { commands: vec![Command::AdoptStreamFormat], ..Chunk::default() });
-    assert!(machine.has(Capability::StreamMachine) && machine.sources().next().is_none());
+    assert!(machine.has(DataFormat::V3) && machine.sources().next().is_none());
     assert_whole(&machine);
     assert_whole(&Machine::restore(machine.snapshot()).unwrap());
 }

@@ -1,15 +1,12 @@
-//! Checks that the logs are complete: each capability that a state machine names, given to all formats, fails a test.
+//! Checks that the logs are complete: each rule or capability that a state machine names, given to all formats, fails a test.
 
-use std::{collections::BTreeSet, fs, panic::catch_unwind, path::Path};
+use std::{collections::BTreeSet, fs, path::Path};
 
-use capabilities::{Capability, injected_bugs::FORCED};
+use capabilities::injected_bugs::FORCED;
 
-use crate::{
-    log::{self, Replica, Restores},
-    proposals,
-};
+use crate::log::{self, Replica, Restores};
 
-/// Adds the names after `Capability::` in the sources of a folder. Those in the tests at the end of a file do not count.
+/// Adds the names after `Capability::` and `Rule::` in the sources of a folder. Those in the tests at the end of a file do not count.
 fn add_names(folder: &Path, names: &mut BTreeSet<String>) {
     for file in fs::read_dir(folder).expect("the folder is there") {
         let path = file.expect("the folder can be read").path();
@@ -19,31 +16,27 @@ fn add_names(folder: &Path, names: &mut BTreeSet<String>) {
         }
         let text = fs::read_to_string(&path).expect("a source is text");
         let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        for rest in product.split("Capability::").skip(1).filter(|rest| !rest.starts_with(char::is_lowercase)) {
+        let rests = ["Capability::", "Rule::"].into_iter().flat_map(|kind| product.split(kind).skip(1));
+        for rest in rests.filter(|rest| !rest.starts_with(char::is_lowercase)) {
             names.insert(rest.chars().take_while(char::is_ascii_alphanumeric).collect());
         }
     }
 }
 
-fn named_by<R: Replica>() -> Vec<Capability> {
+fn named_by<R: Replica>() -> Vec<&'static str> {
     let mut names = BTreeSet::new();
     add_names(&Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(R::CRATE).join("src"), &mut names);
     assert!(!names.is_empty(), "`{}` names no capability: adapt this search to its sources", R::CRATE);
-    let find = |name: String| {
-        let known = Capability::ALL.iter().find(|capability| format!("{capability:?}") == name);
-        *known.unwrap_or_else(|| panic!("`{}` has `Capability::{name}`, which is not one capability", R::CRATE))
-    };
-    names.into_iter().map(find).collect()
+    names.into_iter().map(|name| &*name.leak()).collect()
 }
 
-/// Asserts that forcing each capability of a machine fails one of its other tests, or the replay of one of its logs.
-fn assert_each_is_noticed<R: Replica>(other_tests: &[fn()]) {
+/// Asserts that forcing each capability of a machine fails the replay of one of its logs.
+fn assert_each_is_noticed<R: Replica>() {
     let logs = log::all::<R>();
     let mut unnoticed = named_by::<R>();
     unnoticed.retain(|capability| {
         FORCED.set(Some(*capability));
-        let is_noticed = other_tests.iter().any(|test| catch_unwind(test).is_err())
-            || logs.iter().any(|log| log.replay::<R>(Restores::Never).is_err());
+        let is_noticed = logs.iter().any(|log| log.replay::<R>(Restores::Never).is_err());
         FORCED.set(None);
         !is_noticed
     });
@@ -52,10 +45,10 @@ fn assert_each_is_noticed<R: Replica>(other_tests: &[fn()]) {
 
 #[test]
 fn forcing_any_capability_of_the_queue_machine_changes_a_replay() {
-    assert_each_is_noticed::<queue::Machine>(&[]);
+    assert_each_is_noticed::<queue::Machine>();
 }
 
 #[test]
-fn forcing_any_capability_of_the_metadata_machine_changes_a_replay_or_a_proposal() {
-    assert_each_is_noticed::<metadata::Machine>(&proposals::TESTS);
+fn forcing_any_capability_of_the_metadata_machine_changes_a_replay() {
+    assert_each_is_noticed::<metadata::Machine>();
 }

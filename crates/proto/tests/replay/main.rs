@@ -7,7 +7,6 @@ mod digest;
 mod forced;
 mod log;
 mod metadata_replica;
-mod proposals;
 mod queue_replica;
 mod record;
 

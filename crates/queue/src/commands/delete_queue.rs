@@ -1,10 +1,9 @@
 //! `DeleteQueue` removes a queue with its messages and consumers.
 
-use capabilities::Capability;
 use types::{QueueId, SessionId};
 
 use super::Scope;
-use crate::{Machine, Outcome, Refusal, Reply, queue::Queue};
+use crate::{Machine, Outcome, Refusal, Reply, format::Rule, queue::Queue};
 
 pub(super) fn apply(
     machine: &mut Machine,
@@ -24,7 +23,7 @@ pub(super) fn apply(
     }
     let has_prepared = machine.prepared_bytes(id) > 0;
     let has_waiting = queue.depth() > 0 || has_prepared || queue.delayed.is_some() || queue.keyed.is_some();
-    let has_others = machine.has(Capability::WholeCounts) && has_messages_in_flight(queue, scope.session);
+    let has_others = machine.has(Rule::WholeCounts) && has_messages_in_flight(queue, scope.session);
     if if_empty && (has_waiting || has_others) {
         return Reply::Refused(Refusal::NotEmpty);
     }

@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use capabilities::Capability;
 use types::QueueId;
 
 use super::{
@@ -11,6 +10,7 @@ use super::{
 };
 use crate::{
     Enqueue, EnqueueRun, Machine, Outcome, Provenance, Reply, SlotRange,
+    format::Rule,
     moves::{Row, for_each_table},
     number,
 };
@@ -41,8 +41,8 @@ fn apply_part(
     Provenance { source, tenant, positions }: &Provenance,
     out: &mut Outcome,
 ) -> Reply {
-    machine.adopt(Capability::Links, out);
-    let tenant = if machine.has(Capability::TenantReceipts) { *tenant } else { 0 };
+    machine.adopt(Rule::Links, out);
+    let tenant = if machine.has(Rule::TenantReceipts) { *tenant } else { 0 };
     let mut receipt = machine.receipts.take(*source, tenant, machine.time);
     let (mut not_taken, mut fates) = (NotTaken::default(), vec![Fate::default(); positions.len()]);
     let places = |SlotRange { first, count }| -> Option<Range<usize>> {

@@ -1,11 +1,11 @@
 //! `Keyed` claims client ids, and stores and finds notes and retained messages.
 
-use capabilities::Capability;
 use types::{MessageRef, QueueId};
 
 use super::Scope;
 use crate::{
     KeyedCommand, Machine, NewRetained, NewWill, Outcome, Refusal, Reply, SlotRange,
+    format::Rule,
     frozen::Budget,
     keyed::{Record, RetainedChange, Will},
     queue::{Queue, Work},
@@ -18,7 +18,7 @@ pub(super) fn apply(
     command: &KeyedCommand,
     out: &mut Outcome,
 ) -> Reply {
-    machine.adopt(Capability::ClientIds, out);
+    machine.adopt(Rule::ClientIds, out);
     let reply = machine.with_queue(queue, out, |state, work| {
         let reply = apply_to(state, scope, number, command, work);
         state.keyed_due(&mut Budget::of(0), work);

@@ -1,9 +1,8 @@
 //! `Lease` sets how long a queue outlives a consumer, and may end the other consumers.
 
-use capabilities::Capability;
 use types::{ConsumerKey, QueueId};
 
-use crate::{CancelReason, Cancelled, Machine, Outcome, Refusal, Reply, leases::Holding};
+use crate::{CancelReason, Cancelled, Machine, Outcome, Refusal, Reply, format::Rule, leases::Holding};
 
 pub(super) fn apply(
     machine: &mut Machine,
@@ -13,7 +12,7 @@ pub(super) fn apply(
     holder: Option<u64>,
     out: &mut Outcome,
 ) -> Reply {
-    machine.adopt(Capability::ClientIds, out);
+    machine.adopt(Rule::ClientIds, out);
     let reply = machine.with_queue(queue, out, |state, work| {
         if !state.is_attached(&consumer) {
             return Reply::Refused(Refusal::NoSuchConsumer);
@@ -21,7 +20,7 @@ pub(super) fn apply(
         if evicts {
             let others = state.cancelled(queue).filter(|other| other.consumer.session != consumer.session);
             work.cancelled.extend(others.map(|other| Cancelled { reason: CancelReason::TakenOver, ..other }));
-            work.is_node_loss |= work.format.has(Capability::Interruptions);
+            work.is_node_loss |= work.format.has(Rule::Interruptions);
             for session in state.sessions().into_iter().filter(|session| *session != consumer.session) {
                 state.close_session(session, work);
             }
@@ -29,7 +28,7 @@ pub(super) fn apply(
         }
         let leases = state.leases.get_or_insert_default();
         if let Some(holder) = holder
-            && work.format.has(Capability::LeaseHolders)
+            && work.format.has(Rule::LeaseHolders)
         {
             leases.hold(holder, Holding::Attached(consumer));
         }

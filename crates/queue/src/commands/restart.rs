@@ -4,11 +4,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use capabilities::Capability;
 use types::{QueueId, Timestamp};
 
 use super::Scope;
-use crate::{Command, Machine, Outcome, Producer, Reply};
+use crate::{Command, Machine, Outcome, Producer, Reply, format::Rule};
 
 /// Snapshots refuse the numbers of later generations.
 const GENERATION_MAX: u64 = (1 << 16) - 1;
@@ -33,7 +32,7 @@ pub struct Restart {
 }
 
 pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome) -> Reply {
-    machine.adopt(Capability::QueueMoves, out);
+    machine.adopt(Rule::QueueMoves, out);
     follow_moves(machine, restart, out);
     machine.resume_without_sessions(restart.now, out);
     for Producer { node, boot } in machine.producers() {

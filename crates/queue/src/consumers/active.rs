@@ -75,19 +75,6 @@ impl Consumers {
         }
     }
 
-    /// The attached consumers with this priority, the oldest first.
-    pub(crate) fn with_priority(&self, priority: i64) -> Vec<&Consumer> {
-        let mut found: Vec<&Consumer> = if priority == 0 {
-            self.iter().filter(|consumer| consumer.attached && consumer.options.priority == 0).collect()
-        } else {
-            let least = (priority, Reverse(u64::MAX), ConsumerKey::default());
-            let ranks = self.indexes.iter().flat_map(|indexes| indexes.ranks.range(least..));
-            ranks.take_while(|(rank, _)| rank.0 == priority).map(|(_, slot)| self.get(*slot)).collect()
-        };
-        found.sort_by_key(|consumer| consumer.order);
-        found
-    }
-
     /// Adds a consumer to the index of ranks, if it belongs there.
     pub(super) fn rank(&mut self, slot: u32) {
         if self.is_ranked(self.get(slot)) {

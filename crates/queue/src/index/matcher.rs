@@ -5,11 +5,11 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use types::{ConsumerKey, Timestamp};
 
 use super::{DeliveryIndex, MATCH_ALL, MessageKey, Row, Table, skipped::Skipped};
-use crate::{consumers::Consumer, frozen::DECLINED_MAX, steps::step};
+use crate::{consumers::Consumer, format::Rule, frozen::DECLINED_MAX, steps::step};
 
 /// The position of a message, and a consumer that has declined it.
 type Refusals = BTreeSet<(u64, ConsumerKey)>;
@@ -219,7 +219,7 @@ impl DeliveryIndex {
 
     /// Returns the next consumer to serve, and the position of its message.
     pub(crate) fn next_match(&mut self, refusals: &Refusals, format: DataFormat) -> Option<(ConsumerKey, u64)> {
-        let skipped = format.has(Capability::ManyDeclined).then(|| std::mem::take(&mut self.matcher.skipped));
+        let skipped = format.has(Rule::ManyDeclined).then(|| std::mem::take(&mut self.matcher.skipped));
         let mut search = Search { refusals, skipped };
         let found = self.find_match(&mut search);
         self.matcher.skipped = search.skipped.unwrap_or_default();

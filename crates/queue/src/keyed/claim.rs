@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use bytes::{Buf, Bytes};
-use capabilities::Capability;
 use types::{ConsumerKey, NodeId, SessionId, ShortStr, Timestamp};
 
 use super::{
@@ -12,6 +11,7 @@ use super::{
 };
 use crate::{
     CancelReason, Cancelled, Refusal, Reply,
+    format::Rule,
     frozen::{Budget, WILL_WAIT_MS},
     queue::{Queue, Work},
 };
@@ -65,7 +65,7 @@ impl Queue {
                 if changes_user {
                     notes.insert(INHERITED_NOTE, Bytes::from_static(&[1]));
                 }
-            } else if work.format.has(Capability::LeaseHolders) {
+            } else if work.format.has(Rule::LeaseHolders) {
                 notes = old.ended_shares();
             }
             if discarded_ms > 0 {
@@ -128,7 +128,7 @@ impl Queue {
         if !keyed.clients.has_room_for(&claim.id, will) {
             return Err(Refusal::TooManyNames);
         }
-        let awaited = if work.format.has(Capability::OrderedTakeover) { &claim.awaited_nodes[..] } else { &[] };
+        let awaited = if work.format.has(Rule::OrderedTakeover) { &claim.awaited_nodes[..] } else { &[] };
         if let Some(consumer) = keyed.clients.owner_of(&claim.id)
             && awaited.contains(&consumer.session.node)
             && !is_overdue
@@ -182,5 +182,5 @@ impl Queue {
 }
 
 fn user_of<'c>(claim: &'c Claim, work: &Work<'_>) -> Option<&'c SessionUser> {
-    if work.format.has(Capability::SubscriberRecords) { claim.user.as_ref() } else { None }
+    if work.format.has(Rule::SubscriberRecords) { claim.user.as_ref() } else { None }
 }

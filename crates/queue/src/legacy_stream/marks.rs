@@ -92,11 +92,6 @@ impl Machine {
     pub(super) fn mark(&self, mark: Mark) -> Option<u64> {
         self.sources.up_to(QueueId(mark.0))
     }
-
-    /// Returns the number of a stream's marks if this one is not among them, else zero.
-    pub(super) fn marks_beside(&self, stream: QueueId, mark: Mark) -> u64 {
-        if self.sources.up_to(mark.owner()).is_some() { 0 } else { self.sources.marks_of(stream) }
-    }
 }
 
 fn raise(row: QueueId, value: u64) -> Command {

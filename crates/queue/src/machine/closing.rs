@@ -2,11 +2,11 @@
 //!
 //! No command sees that: it first ends the sessions that are left in its own queue.
 
-use capabilities::Capability;
 use types::{QueueId, SessionId};
 
 use crate::{
     Machine, Outcome,
+    format::Rule,
     frozen::{CLOSING_WORK, COMMAND_WORK_MIN, ENTRY_WORK_MAX},
     number,
 };
@@ -21,7 +21,7 @@ impl Machine {
         let are_few = number::count(pairs.len()) <= COMMAND_WORK_MIN.get();
         for (session, id) in pairs {
             let has_budget = are_few || self.entry_work < ENTRY_WORK_MAX.get();
-            if has_budget || !self.has(Capability::BoundedCommands) || self.is_stream(id) {
+            if has_budget || !self.has(Rule::BoundedCommands) || self.is_stream(id) {
                 self.entry_work += CLOSING_WORK.get();
                 self.close_session_in(id, session, out);
             } else {

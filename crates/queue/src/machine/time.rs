@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use capabilities::Capability;
 use types::Timestamp;
 
-use crate::{Machine, Reply, frozen::LATE_TICK_MS, injected_bugs};
+use crate::{Machine, Reply, format::Rule, frozen::LATE_TICK_MS, injected_bugs};
 
 /// What is known of the time of the entry that is being applied.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,7 +36,7 @@ impl Machine {
     /// Postpones the expiry of unused queues by the time since the last entry.
     pub(crate) fn resume(&mut self) -> Reply {
         let gap_ms = std::mem::take(&mut self.entry_time.gap_ms);
-        if !self.has(Capability::PatientExpiry) || injected_bugs::impatient_expiry() {
+        if !self.has(Rule::PatientExpiry) || injected_bugs::impatient_expiry() {
             return Reply::Done;
         }
         // Deadlines only move later, so they need not be registered again.

@@ -3,11 +3,11 @@
 use std::{cell::Cell, sync::Arc};
 
 use bytes::Bytes;
-use capabilities::Capability;
+use capabilities::Feature;
 use types::{MessageRef, QueueId};
 
 use super::Tables;
-use crate::{Machine, Reference, snapshot};
+use crate::{Machine, Reference, format::Rule, snapshot};
 
 /// A queue or stream at one moment. It shares memory with its machine, and is read without holding that up.
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ impl Machine {
                 queues: self.queues.get(&id).map(|queue| (id, Arc::clone(queue))).into_iter().collect(),
                 streams: self.streams.only(id),
                 parts: self.parts_of(id).map(|(transaction, part)| ((id, transaction), Arc::clone(part))).collect(),
-                format: Capability::QueueMoves.format(),
+                format: Rule::QueueMoves.format(),
                 sources,
                 receipts,
                 ..Machine::default()

@@ -1,10 +1,10 @@
 //! The times at which a queue's messages became ready, kept as a few marks instead of one time for each.
 
-use capabilities::Capability;
 use types::Timestamp;
 
 use super::{Queue, Work};
 use crate::{
+    format::Rule,
     frozen::{ARRIVAL_AGE_PARTS, ARRIVAL_INTERVAL_MS, ARRIVALS_THINNED_EVERY},
     held::Taken,
     lanes::Lanes,
@@ -42,7 +42,7 @@ impl Queue {
     /// To be called before messages are added.
     #[inline]
     pub(super) fn note_arrival(&mut self, work: &Work<'_>) {
-        if !work.format.has(Capability::ArrivalTimes) {
+        if !work.format.has(Rule::ArrivalTimes) {
             return;
         }
         if self.is_empty() {
@@ -63,7 +63,7 @@ impl Queue {
         if is_thinned {
             **marks = thinned(marks, work.now);
         }
-        if is_thinned || work.format.has(Capability::LiveArrivalTimes) {
+        if is_thinned || work.format.has(Rule::LiveArrivalTimes) {
             self.drop_passed_marks();
         }
     }

@@ -5,12 +5,12 @@
 
 use std::collections::VecDeque;
 
-use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Verdict, Work};
 use crate::{
     Overflow, Reference, Reply, SettlementKind,
+    format::Rule,
     frozen::{AT_ONCE_MESSAGES, Budget, INDEXED_WEIGHT},
     held::Taken,
     lanes::Lanes,
@@ -137,7 +137,7 @@ impl Queue {
         let weight = self.weight();
         let consumer = self.consumers.get_mut(slot);
         let most = consumer.held.count().min(range.last.saturating_sub(range.first).saturating_add(1));
-        if most <= AT_ONCE_MESSAGES.get() || !work.format.has(Capability::BoundedCommands) {
+        if most <= AT_ONCE_MESSAGES.get() || !work.format.has(Rule::BoundedCommands) {
             return false;
         }
         let kind = match verdict {

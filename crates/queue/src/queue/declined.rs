@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use capabilities::Capability;
 use types::ConsumerKey;
 
 use super::{Queue, Work};
 use crate::{
     Delivery,
+    format::Rule,
     frozen::{DECLINING_SETS_MAX, REFUSALS_MAX},
     held::Taken,
     lanes::Lanes,
@@ -40,7 +40,7 @@ impl Queue {
         let possible = (self.ready() + self.unacked).saturating_mul(u64::from(self.consumers.attached()));
         let declined = self.declined.get_or_insert_default();
         let surplus = declined.refusals.len().checked_sub(REFUSALS_MAX);
-        match self.index.as_ref().filter(|_| work.format.has(Capability::ManyDeclined)) {
+        match self.index.as_ref().filter(|_| work.format.has(Rule::ManyDeclined)) {
             // Only its refusal keeps such a message from the consumer, so it lasts as long as the message.
             Some(index) if surplus.is_some_and(|surplus| number::count(surplus) >= possible) => {
                 declined.refusals.retain(|(position, _)| index.labelled(*position).is_some());

@@ -1,11 +1,11 @@
 //! The keys by which a queue recognises messages that it has had (ADR 0076).
 
-use capabilities::Capability;
 use types::{MessageRef, Timestamp};
 
 use super::{Queue, Work};
 use crate::{
     Deduplication, DeduplicationKey, Reference,
+    format::Rule,
     frozen::{Budget, DROPPED_MAX, KEY_EXPIRY_STEP_MS},
     machine::NEVER,
     rows::{Key, Rows},
@@ -110,7 +110,7 @@ impl Queue {
     pub(crate) fn forget_keys(&mut self, work: &Work<'_>) {
         if let Some(keys) = self.keys.take()
             && keys.duplicates > 0
-            && work.format.has(Capability::WholeCounts)
+            && work.format.has(Rule::WholeCounts)
         {
             self.unstored.get_or_insert_default().earlier_duplicates += keys.duplicates;
         }

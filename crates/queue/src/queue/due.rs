@@ -1,10 +1,9 @@
 //! The work of a queue that becomes due as time passes.
 
-use capabilities::Capability;
 use types::Timestamp;
 
 use super::{Queue, Work};
-use crate::{EndReason, frozen::Budget, injected_bugs, lanes::Lanes, machine::NEVER};
+use crate::{EndReason, format::Rule, frozen::Budget, injected_bugs, lanes::Lanes, machine::NEVER};
 
 impl Queue {
     /// Does what is due, as far as the budget goes, and notes when something is due next.
@@ -24,7 +23,7 @@ impl Queue {
         let used = allowed.left() - left.left();
         budget.spend(used);
         work.budget.spend(used);
-        if !left.has_some() && work.format.has(Capability::BoundedCommands) {
+        if !left.has_some() && work.format.has(Rule::BoundedCommands) {
             self.behind.get_or_insert_default();
         }
         self.note_progress(work);
@@ -48,7 +47,7 @@ impl Queue {
         if self.end.is_none() && !self.awaits_letters {
             return;
         }
-        let is_patient = work.format.has(Capability::PatientExpiry) && !injected_bugs::impatient_expiry();
+        let is_patient = work.format.has(Rule::PatientExpiry) && !injected_bugs::impatient_expiry();
         self.awaits_letters =
             is_patient && (self.owes_letters(work) || (self.config.expires_ms.is_some() && has_prepared()));
         if !self.awaits_letters {

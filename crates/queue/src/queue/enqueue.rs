@@ -1,12 +1,12 @@
 //! How published messages come into a queue.
 
-use capabilities::Capability;
 use types::{MessageRef, Timestamp};
 
 use super::{Queue, Work};
 use crate::{
     EnqueueOptions, Offline, Overflow, QueueConfig, SlotRange,
     backlog::Piece,
+    format::Rule,
     frozen::{Budget, UNLABELLED_TTL_MS},
     lanes::Lanes,
     machine::NEVER,
@@ -52,7 +52,7 @@ impl Queue {
         };
         if needs_consumer && self.consumers.attached() == 0 {
             for piece in pieces {
-                if work.format.has(Capability::WholeCounts) {
+                if work.format.has(Rule::WholeCounts) {
                     self.unstored.get_or_insert_default().offline += u64::from(piece.count);
                 }
                 work.releaser.release(piece.index, piece.count);
@@ -167,7 +167,7 @@ impl Queue {
         // A policy may come while such messages wait, and must not reorder them.
         let is_declared = self.config.max_priority.is_some() && !self.config.is_priority_by_policy;
         let is_plain = asked.unwrap_or(0) == 0 && !is_declared && !self.config.is_quorum;
-        if !is_plain || !work.format.has(Capability::JoinedPriorities) {
+        if !is_plain || !work.format.has(Rule::JoinedPriorities) {
             return priority;
         }
         // The messages of an older format have left no note.

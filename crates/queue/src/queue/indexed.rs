@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use capabilities::Capability;
 use types::{ConsumerKey, Timestamp};
 
 use super::{Queue, Work};
 use crate::{
     ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector,
+    format::Rule,
     frozen::{DELIVERIES_MIN, DELIVERY_WORK, FORGOTTEN_MAX},
     index::DeliveryIndex,
     number,
@@ -120,8 +120,8 @@ impl Queue {
             && let Some(buried) = &mut work.buried
         {
             // That copies the labels of the messages that are not ready. From data format 5 on, few messages die at once.
-            let is_cheap = number::count(index.not_ready.len()) <= FORGOTTEN_MAX.get()
-                || !work.format.has(Capability::BoundedCommands);
+            let is_cheap =
+                number::count(index.not_ready.len()) <= FORGOTTEN_MAX.get() || !work.format.has(Rule::BoundedCommands);
             if !buried.is_empty() && index.stale_labels() > FORGOTTEN_MAX.get() && is_cheap {
                 self.lanes.absorb(index.unlabel_ready(&self.consumers, work.garbage));
             }
@@ -153,7 +153,7 @@ impl Queue {
         let none = BTreeSet::new();
         let mut served = Vec::new();
         // A length limit would drop or reject messages for those that consumers have yet to take.
-        let is_bounded = work.format.has(Capability::BoundedCommands) && !self.is_limited();
+        let is_bounded = work.format.has(Rule::BoundedCommands) && !self.is_limited();
         let mut beyond_budget = BTreeMap::<Option<u64>, u64>::new();
         let mut is_cut_short = false;
         while let Some((key, position)) =

@@ -1,9 +1,7 @@
 //! Messages whose bodies no replica has: they are withheld until a copy turns up, or an operator drops them.
 
-use capabilities::Capability;
-
 use super::{Queue, Work};
-use crate::{Reference, frozen::Budget, held::Taken, lanes::Portion, machine::NEVER};
+use crate::{Reference, format::Rule, frozen::Budget, held::Taken, lanes::Portion, machine::NEVER};
 
 impl Queue {
     /// Returns the log index of each withheld message and dead letter.
@@ -57,7 +55,7 @@ impl Queue {
 
     /// Drops the delayed messages; before data format 5 only the withheld ones. Returns their number.
     pub(super) fn purge_delayed(&mut self, work: &mut Work<'_>) -> u64 {
-        let purges_all = work.format.has(Capability::WholeCounts);
+        let purges_all = work.format.has(Rule::WholeCounts);
         if !purges_all && self.withheld().next().is_none() {
             return 0;
         }

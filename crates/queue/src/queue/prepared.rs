@@ -5,11 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use capabilities::Capability;
 use types::{ConsumerKey, SeqRange};
 
 use super::{Queue, Verdict, Work};
-use crate::{SettlementKind, held::Taken, number, transactions::StagedRun};
+use crate::{SettlementKind, format::Rule, held::Taken, number, transactions::StagedRun};
 
 /// A consumer, and the first delivery number of its lock.
 pub(crate) type LockKey = (ConsumerKey, u64);
@@ -65,7 +64,7 @@ impl Queue {
         }
         self.catch_up_for(messages, bytes, work);
         self.serve(work);
-        let deduplicates = self.config.deduplication.is_some() && work.format.has(Capability::EqualKeysInCommit);
+        let deduplicates = self.config.deduplication.is_some() && work.format.has(Rule::EqualKeysInCommit);
         let mut keys = BTreeSet::new();
         for run in runs.iter_mut() {
             let is_repeated = deduplicates && run.options.key.is_some_and(|key| !keys.insert(key.halves()));
@@ -147,7 +146,7 @@ impl Queue {
     pub(super) fn orphan_locked(&mut self, slot: u32, range: SeqRange, work: &Work<'_>) {
         let Some(prepared) = &mut self.prepared else { return };
         let consumer = self.consumers.get_mut(slot);
-        let may_halt = self.config.single_active_consumer && work.format.has(Capability::OrderedCommits);
+        let may_halt = self.config.single_active_consumer && work.format.has(Rule::OrderedCommits);
         let mut halting_locks = 0;
         for (&(_, first), lock) in prepared.overlapping(consumer.key, range) {
             consumer.held.release(SeqRange { first, last: lock.last }, |message| lock.orphans.push(*message));

@@ -1,10 +1,11 @@
 //! Drops the messages of a queue that is purged or deleted. Very many go in steps (ADR 0081).
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use types::SeqRange;
 
 use super::{Queue, Work};
 use crate::{
+    format::Rule,
     frozen::{INDEXED_STEP_MESSAGES, STEP_MESSAGES},
     lanes::Lanes,
     live::Releaser,
@@ -17,7 +18,7 @@ impl Queue {
     /// Drops all messages that no consumer holds and returns how many there were; drops waiting dead letters too.
     pub(crate) fn purge(&mut self, work: &mut Work<'_>) -> u64 {
         self.forget_refusals(|_| true);
-        let is_bounded = work.format.has(Capability::BoundedCommands);
+        let is_bounded = work.format.has(Rule::BoundedCommands);
         let mut purged = self.purge_returning();
         if is_bounded && self.keeps_many_apart() {
             purged += self.purge_one_by_one();
@@ -37,7 +38,7 @@ impl Queue {
     /// Releases the references of all messages to their log entries, when the queue is removed.
     pub(crate) fn release_all(&mut self, format: DataFormat, releaser: &mut Releaser<'_>, remains: &mut Remains) {
         self.letters.iter_mut().for_each(|letters| letters.clear(format, releaser, remains));
-        if format.has(Capability::BoundedCommands) && self.waiting() + self.unacked > STEP_MESSAGES.get() {
+        if format.has(Rule::BoundedCommands) && self.waiting() + self.unacked > STEP_MESSAGES.get() {
             let mut messages = self.take_waiting();
             for slot in self.consumers.slots() {
                 messages.append(self.consumers.get_mut(slot).held.take(SeqRange { first: 0, last: u64::MAX }));

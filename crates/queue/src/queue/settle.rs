@@ -1,10 +1,12 @@
 //! Acknowledges, requeues or discards the messages that a consumer holds.
 
-use capabilities::Capability;
 use types::{ConsumerKey, SeqRange, Timestamp};
 
 use super::{HeldDelay, Queue, Work, death::bury, delayed::retry_at};
-use crate::{DeathReason, Reference, SettlementKind, frozen::RETURNS_MAX, held::Taken, lanes::Portion, machine::NEVER};
+use crate::{
+    DeathReason, Reference, SettlementKind, format::Rule, frozen::RETURNS_MAX, held::Taken, lanes::Portion,
+    machine::NEVER,
+};
 
 /// Tells a queue what to do with messages that a consumer has given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,7 +126,7 @@ impl Queue {
         work: &mut Work<'_>,
     ) {
         let is_unsettled = matches!(verdict, Verdict::Return { failed: true } | Verdict::Decline { failed: true });
-        let is_excused = is_unsettled && work.is_node_loss && work.format.has(Capability::Interruptions);
+        let is_excused = is_unsettled && work.is_node_loss && work.format.has(Rule::Interruptions);
         let failed = is_unsettled && !is_excused;
         let delivery_count = message.delivery_count.saturating_add(u32::from(failed));
         let redelivered = message.redelivered || verdict != Verdict::Recall;

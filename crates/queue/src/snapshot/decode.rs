@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use types::{ConsumerKey, NodeId, QueueId, Timestamp};
 
 use super::{
@@ -21,6 +21,7 @@ use crate::{
     CancelReason, ConsumerOptions, Machine, QueueConfig,
     backlog::{Piece, SIZE_MAX, Sizes},
     consumers::Consumer,
+    format::Rule,
     frozen::LETTER_RETRY_MS,
     held::{HeldMessages, INTERRUPTED, RETURNED, Taken},
     machine::NEVER,
@@ -45,7 +46,7 @@ pub(super) fn restore(
     }
     let (mut reader, counts) =
         read_header(version, header).map_err(|what| RestoreError::Damaged { segment: 0, what })?;
-    reader.may_have_moves = may_have_moves && reader.machine.has(Capability::QueueMoves);
+    reader.may_have_moves = may_have_moves && reader.machine.has(Rule::QueueMoves);
     for expected in 1..counts.segments {
         let Some((_, bytes)) = segments.next().filter(|(key, _)| *key == expected) else {
             return Err(RestoreError::Missing { expected });
@@ -109,7 +110,7 @@ fn read_header(version: u64, mut header: Values<'_>) -> Parsed<(Reader, Counts)>
     }
     // Format 4 has the same header, and shows in its item of offers.
     machine.format = if version > VERSION_BEFORE_STREAM_FORMAT { DataFormat::V3 } else { DataFormat::V1 };
-    let stream_segments = if machine.has(Capability::StreamMachine) { header.value()? } else { 0 };
+    let stream_segments = if machine.has(Rule::StreamMachine) { header.value()? } else { 0 };
     header.end()?;
     Ok((
         Reader {
@@ -191,13 +192,13 @@ impl Reader {
                 TAG_HELD => self.held(&mut values)?,
                 TAG_ENDED => self.ended(&mut values)?,
                 TAG_SOURCE => letters::source_from_values(&mut values, moves::open_tables(&mut self.machine).0)?,
-                TAG_RECEIPT | TAG_TENANT_RECEIPT if self.machine.has(Capability::Links) => {
+                TAG_RECEIPT | TAG_TENANT_RECEIPT if self.machine.has(Rule::Links) => {
                     receipts::from_values(tag, &mut values, moves::open_tables(&mut self.machine).1)?
                 }
                 TAG_MOVES..=TAG_TABLES | TAG_OFFERS | TAG_OFFERED if self.may_have_moves => {
                     moves::read(tag, &mut values, &mut self.machine, &mut self.inactive)?
                 }
-                TAG_LEASES..=TAG_CLIENT | TAG_USER_CLIENT | TAG_HOLDER if self.machine.has(Capability::ClientIds) => {
+                TAG_LEASES..=TAG_CLIENT | TAG_USER_CLIENT | TAG_HOLDER if self.machine.has(Rule::ClientIds) => {
                     let partial = self.queue.as_mut().ok_or("keyed state without a queue")?;
                     keyed::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
@@ -292,7 +293,7 @@ impl Reader {
 
     fn format(&mut self, values: &mut Values<'_>) -> Parsed<()> {
         let format = DataFormat::from_number(values.small()?).ok_or("an unknown data format")?;
-        if !format.has(Capability::NamedGroupFormat) || !self.may_have_moves {
+        if !format.has(Rule::NamedGroupFormat) || !self.may_have_moves {
             return Err("a data format that is not named in this snapshot");
         }
         self.machine.format = format;

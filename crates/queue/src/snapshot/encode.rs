@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use capabilities::Capability;
 use types::{ConsumerKey, MessageRef, QueueId, Timestamp};
 
 use super::{
@@ -15,6 +14,7 @@ use super::{
 use crate::{
     CancelReason, Machine, QueueConfig,
     consumers::Consumer,
+    format::Rule,
     held::Taken,
     letters::Letter,
     number,
@@ -40,7 +40,7 @@ pub(super) struct Segments<'a> {
 /// Writes a machine's state as segments with their keys.
 pub(crate) fn relocated(machine: &Machine, relocate: Relocate<'_>) -> Vec<(u64, Bytes)> {
     let mut segments = Segments { relocate, done: Vec::new(), current: Vec::new() };
-    if machine.has(Capability::NamedGroupFormat) {
+    if machine.has(Rule::NamedGroupFormat) {
         segments.item(super::TAG_FORMAT, &[machine.format.number().into()]);
     }
     super::steps::write_remains(&mut segments, machine);
@@ -150,7 +150,7 @@ impl Segments<'_> {
 }
 
 fn header(machine: &Machine, segments: u64, stream_segments: u64) -> Bytes {
-    let version = if machine.has(Capability::StreamMachine) { VERSION } else { VERSION_BEFORE_STREAM_FORMAT };
+    let version = if machine.has(Rule::StreamMachine) { VERSION } else { VERSION_BEFORE_STREAM_FORMAT };
     let mut bytes = Vec::new();
     let queues = number::count(machine.queues.len());
     let nodes = number::count(machine.producers.iter().count());
@@ -165,7 +165,7 @@ fn header(machine: &Machine, segments: u64, stream_segments: u64) -> Bytes {
             varint::put(&mut bytes, value);
         }
     }
-    if machine.has(Capability::StreamMachine) {
+    if machine.has(Rule::StreamMachine) {
         varint::put(&mut bytes, stream_segments);
     }
     Bytes::from(bytes)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use types::{QueueId, Timestamp};
 
 use super::{
@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     Machine, Reference,
+    format::Rule,
     moves::{Moves, Offers, Row, Transit},
     receipts::Receipts,
     sources::Sources,
@@ -117,7 +118,7 @@ pub(super) fn finish(machine: &mut Machine, segments: Vec<Bytes>) -> Result<(), 
 /// Restores a machine with one queue or stream. It has no moves of its own, so snapshots nest only once.
 pub(crate) fn restore_one(segments: Vec<Bytes>) -> Result<Machine, RestoreError> {
     let machine = decode::restore(&mut (0..).zip(segments), false)?;
-    if machine.queue_count() != 1 || !machine.has(Capability::QueueMoves) {
+    if machine.queue_count() != 1 || !machine.has(Rule::QueueMoves) {
         return Err(RestoreError::Contradiction("a move must have one queue in data format 3".to_owned()));
     }
     Ok(machine)

@@ -1,10 +1,9 @@
 //! Reads a group's streams, in either data format.
 
-use capabilities::Capability;
 use stream::{Answer, Index, Query, Retention, Stream, StreamPart, StreamStart, StreamState};
 use types::{MessageRef, QueueId};
 
-use crate::{ConsumerInfo, ConsumerOptions, Machine, PEEKED_MAX, Peeked, QueueStats};
+use crate::{ConsumerInfo, ConsumerOptions, Machine, PEEKED_MAX, Peeked, QueueStats, format::Rule};
 
 impl Machine {
     /// Returns where the messages of a stream lie, in order, from a place on: nothing while this replica has none there.
@@ -16,7 +15,7 @@ impl Machine {
 
     /// Returns the limits that are in force for a stream; `None` when there is no such stream.
     pub fn stream_retention(&self, id: QueueId) -> Option<Retention> {
-        if self.has(Capability::StreamMachine) {
+        if self.has(Rule::StreamMachine) {
             return self.streams.get(id).map(Stream::retention);
         }
         self.queues.get(&id)?.config.retention()
@@ -29,11 +28,7 @@ impl Machine {
 
     /// Answers a query about a stream.
     pub fn query_stream(&self, id: QueueId, query: &Query) -> Answer {
-        if self.has(Capability::StreamMachine) {
-            self.streams.query(id, query)
-        } else {
-            self.query_legacy_stream(id, query)
-        }
+        if self.has(Rule::StreamMachine) { self.streams.query(id, query) } else { self.query_legacy_stream(id, query) }
     }
 
     pub(crate) fn stream_index(&self, id: QueueId) -> Option<&Index> {

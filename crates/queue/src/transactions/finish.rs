@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use capabilities::Capability;
 use types::{QueueId, SessionId};
 
 use super::{Finish, Part, StagedRun, TransactionId};
 use crate::{
-    EnqueueRun, Machine, Outcome, Reference, Reply, commands::enqueue::pieces, live::Releaser, queue::Admission,
+    EnqueueRun, Machine, Outcome, Reference, Reply, commands::enqueue::pieces, format::Rule, live::Releaser,
+    queue::Admission,
 };
 
 pub(super) fn apply(machine: &mut Machine, finish: &Finish, out: &mut Outcome) -> Reply {
@@ -18,7 +18,7 @@ pub(super) fn apply(machine: &mut Machine, finish: &Finish, out: &mut Outcome) -
             machine.parts.get(&(queue, finish.id)).filter(|part| finish.is_commit && !part.batches.is_empty());
         if let Some(prepared_at) = outputs.map(|part| part.prepared_at)
             && machine.config(queue).is_some_and(|config| config.expires_ms.is_some())
-            && machine.has(Capability::PatientExpiry)
+            && machine.has(Rule::PatientExpiry)
         {
             machine.with_queue(queue, out, |state, work| state.allow_for_pause(prepared_at, work.now));
         }

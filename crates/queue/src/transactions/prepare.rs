@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use capabilities::Capability;
 use types::QueueId;
 
 use super::{Changes, Part, RollbackCause, Settlement, StagedRun, TransactionHeader};
 use crate::{
     Enqueue, Machine, Outcome, Reply,
     commands::{Scope, enqueue},
+    format::Rule,
     number,
 };
 
@@ -28,7 +28,7 @@ pub(super) fn apply(
     }
     let mut batch: Arc<[StagedRun]> = Arc::default();
     for (queue, mut runs) in runs_by_queue(scope, &changes.enqueue) {
-        if machine.has(Capability::EqualKeysInCommit) {
+        if machine.has(Rule::EqualKeysInCommit) {
             runs = runs.into_iter().flat_map(split_duplicates).collect();
         }
         if let Err(cause) = reserve(machine, queue, &mut runs, out) {

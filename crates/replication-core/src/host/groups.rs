@@ -105,15 +105,6 @@ impl Groups for Host {
         Box::pin(self.shared().read_batches(group, (queue, start)))
     }
 
-    fn ask_stream(
-        &self,
-        group: GroupId,
-        queue: QueueId,
-        question: queue::StreamQuestion,
-    ) -> BoxFuture<queue::StreamFacts> {
-        Box::pin(self.shared().ask_legacy_question(group, queue, question))
-    }
-
     fn query_stream(&self, group: GroupId, stream: QueueId, query: stream::Query) -> BoxFuture<stream::Answer> {
         Box::pin(self.shared().query(group, stream, query))
     }

@@ -2,7 +2,6 @@
 
 use std::sync::atomic::Ordering;
 
-use capabilities::Capability;
 use proto::generated::peer::{Deliver, Message, Missed, message::Kind};
 use types::{Blob, GroupId, NodeId};
 
@@ -169,10 +168,6 @@ impl LinkEvents for Host {
                 self.take_over(peer);
             }
         }
-    }
-
-    fn takes_lanes(&self, peer: NodeId) -> bool {
-        self.liveness.understands(peer, Capability::Lanes)
     }
 
     fn message(&self, peer: NodeId, message: Message) {

@@ -11,7 +11,6 @@ use std::{
     time::Duration,
 };
 
-use capabilities::Capability;
 use parking_lot::Mutex;
 use proto::generated::peer as p;
 use queue::{Command, Reply};
@@ -71,7 +70,7 @@ impl Host {
             self.tell(request, &depths);
             return Ok(());
         }
-        if !self.liveness.understands(leader, Capability::DepthsFromMemory) {
+        if !self.liveness.is_up(leader) {
             return Err(request);
         }
         let number = self.looks.next.fetch_add(1, Ordering::Relaxed);

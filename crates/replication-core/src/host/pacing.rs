@@ -41,6 +41,6 @@ impl Host {
         for group in self.shards.read().values() {
             group.machine.lock().reissue_to(peer);
         }
-        shard::reissue(&self.local_machine.lock(), &self.local_timeouts.lock(), &self.local_effects, peer);
+        shard::reissue(&self.local_machine.lock(), &self.local_effects, peer);
     }
 }

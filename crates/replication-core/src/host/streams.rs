@@ -3,7 +3,6 @@
 
 mod ahead;
 mod background;
-mod legacy_questions;
 mod pace;
 mod plan;
 mod queries;

@@ -4,17 +4,17 @@ use capabilities::Level;
 use proto::generated::peer::{HeldSecrets, Hello, UpgradeHold};
 use types::ShortStr;
 
-use crate::{config::Hold, peers::Local};
+use crate::peers::Local;
 
-/// A node's version, the hold in its settings, and its cluster secrets. Only those change while its process runs.
+/// A node's version and its cluster secrets. Only those change while its process runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Announcement {
     /// The peer's feature level.
     pub level: Level,
-    /// Empty for the releases up to 0.4.0.
+    /// Its version.
     pub release: ShortStr,
-    /// The upgrade hold from the peer's configuration.
-    pub hold: Hold,
+    /// Set for a node of 0.5.0 with `cluster.hold_upgrade`.
+    pub holds_upgrade: bool,
     /// Empty unless the peer uses cluster secrets.
     pub secrets: HeldSecrets,
 }
@@ -24,32 +24,27 @@ impl Announcement {
     pub fn own(local: &Local) -> Self {
         let secrets = local.secrets.as_ref().map(|secrets| secrets.held()).unwrap_or_default();
         let release = ShortStr::from_static(env!("CARGO_PKG_VERSION"));
-        Announcement { level: Level::OWN, release, hold: local.hold, secrets }
+        Announcement { level: Level::OWN, release, holds_upgrade: false, secrets }
     }
 
     /// Returns that of a peer.
     pub(crate) fn of(hello: &Hello) -> Self {
-        let hold = match UpgradeHold::try_from(hello.hold) {
-            Ok(UpgradeHold::None) => Hold::None,
-            Ok(UpgradeHold::Node) => Hold::Node,
-            // A switch cannot be undone, so an unknown kind of hold prevents it.
-            Ok(UpgradeHold::Cluster) | Err(_) => Hold::Cluster,
-        };
+        // A node that only leaves the switch to others does not hold it.
+        let holds_upgrade = hello.hold == i32::from(UpgradeHold::Cluster);
         let secrets = hello.secrets.clone().unwrap_or_default();
-        Announcement { level: Level::new(hello.features), release: ShortStr::truncated(&hello.release), hold, secrets }
+        Announcement {
+            level: Level::new(hello.features),
+            release: ShortStr::truncated(&hello.release),
+            holds_upgrade,
+            secrets,
+        }
     }
 
     /// Returns a hello that has only this announcement.
     pub(crate) fn hello(&self) -> Hello {
-        let hold = match self.hold {
-            Hold::None => UpgradeHold::None,
-            Hold::Node => UpgradeHold::Node,
-            Hold::Cluster => UpgradeHold::Cluster,
-        };
         Hello {
             features: self.level.number(),
             release: self.release.to_string(),
-            hold: hold.into(),
             secrets: Some(self.secrets.clone()),
             ..Hello::default()
         }
@@ -62,10 +57,10 @@ mod tests {
 
     #[test]
     fn an_announcement_is_read_as_it_was_written() {
-        for hold in [Hold::None, Hold::Node, Hold::Cluster] {
-            let own = Announcement::own(&Local { hold, ..Local::default() });
-            assert_eq!(Announcement::of(&own.hello()), own);
-        }
-        assert_eq!(Announcement::of(&Hello { hold: 99, ..Hello::default() }).hold, Hold::Cluster);
+        let own = Announcement::own(&Local::default());
+        assert_eq!(Announcement::of(&own.hello()), own);
+        let holds =
+            |hold: UpgradeHold| Announcement::of(&Hello { hold: hold.into(), ..Hello::default() }).holds_upgrade;
+        assert_eq!([UpgradeHold::None, UpgradeHold::Node, UpgradeHold::Cluster].map(holds), [false, false, true]);
     }
 }

@@ -8,11 +8,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use capabilities::Capability;
 use parking_lot::Mutex;
 use proto::{
     generated::peer::{self as p, AskRequest, BodiesReply, BodiesRequest},
-    requests::{PeerRequest, released},
+    requests::PeerRequest,
 };
 use tokio::sync::Semaphore;
 use tonic::{Code, Request, transport::Channel};
@@ -26,17 +25,8 @@ use crate::{
 /// Most questions of other nodes that are answered at the same time: answers are large.
 const ANSWERING_MAX: usize = 16;
 
-/// A request on its way.
-#[derive(Debug)]
-pub enum Question {
-    /// A request of this version.
-    Typed(PeerRequest),
-    /// In the encodings of earlier releases, in which it is answered too.
-    Released(Bytes),
-}
-
 /// Answers the questions to this node.
-pub type Dispatch = Box<dyn Fn(NodeId, Question) -> BoxFuture<Bytes> + Send + Sync>;
+pub type Dispatch = Box<dyn Fn(NodeId, PeerRequest) -> BoxFuture<Bytes> + Send + Sync>;
 
 /// Asks other nodes, and answers their questions.
 pub struct Asking {
@@ -46,16 +36,6 @@ pub struct Asking {
     channels: Mutex<BTreeMap<NodeId, (String, Channel)>>,
     dispatch: OnceLock<Dispatch>,
     answering: Semaphore,
-}
-
-impl Question {
-    pub(crate) fn is_too_large(&self) -> bool {
-        let bytes = match self {
-            Question::Typed(request) => request.encoded_len(),
-            Question::Released(question) => question.len(),
-        };
-        bytes > ASK_BYTES_MAX
-    }
 }
 
 impl Asking {
@@ -70,18 +50,9 @@ impl Asking {
     }
 
     /// See [`PeerAsk::request`](crate::api::PeerAsk::request).
-    pub async fn request(&self, node: NodeId, request: PeerRequest, limit: Duration) -> Result<Bytes, AskError> {
-        if node == self.peers.local().node || self.liveness.understands(node, Capability::TypedRequests) {
-            return self.ask(node, Question::Typed(request), limit).await;
-        }
-        let answer = self.ask(node, Question::Released(released::encode(&request)), limit).await?;
-        Ok(released::decode_answer(&request, answer))
-    }
-
-    /// Asks a node, this one included, and waits for the answer for at most `limit`.
-    pub async fn ask(&self, node: NodeId, question: Question, limit: Duration) -> Result<Bytes, AskError> {
+    pub async fn request(&self, node: NodeId, question: PeerRequest, limit: Duration) -> Result<Bytes, AskError> {
         let asking = async {
-            if question.is_too_large() {
+            if question.encoded_len() > ASK_BYTES_MAX {
                 Err(AskError::TooLarge)
             } else if node == self.peers.local().node {
                 self.answer(node, question).await
@@ -92,13 +63,12 @@ impl Asking {
         tokio::time::timeout(limit, asking).await.unwrap_or(Err(AskError::Timeout))
     }
 
-    async fn ask_peer(&self, node: NodeId, question: Question, limit: Duration) -> Result<Bytes, AskError> {
+    async fn ask_peer(&self, node: NodeId, question: PeerRequest, limit: Duration) -> Result<Bytes, AskError> {
         let channel = self.channel(node)?;
-        let mut message = AskRequest { hello: Some(hello(self.peers.local(), node)), ..AskRequest::default() };
-        match question {
-            Question::Typed(request) => message.request = Some(p::Request { kind: Some(request) }),
-            Question::Released(question) => message.question = question,
-        }
+        let message = AskRequest {
+            hello: Some(hello(self.peers.local(), node)),
+            request: Some(p::Request { kind: Some(question) }),
+        };
         let mut request = Request::new(message);
         request.set_timeout(limit);
         match ask_client(channel).ask(request).await {
@@ -144,7 +114,7 @@ impl Asking {
     }
 
     /// Answers a question of another node.
-    pub(crate) async fn answer(&self, from: NodeId, question: Question) -> Result<Bytes, AskError> {
+    pub(crate) async fn answer(&self, from: NodeId, question: PeerRequest) -> Result<Bytes, AskError> {
         let refused = |why: &str| AskError::Refused(why.to_owned());
         let dispatch = self.dispatch.get().ok_or_else(|| refused("it is starting"))?;
         let _permit = self.answering.acquire().await.map_err(|_| refused("it is stopping"))?;
@@ -153,7 +123,7 @@ impl Asking {
     }
 
     /// Answers as [`Asking::answer`] does, in a future that borrows nothing.
-    pub fn answering(self: Arc<Self>, from: NodeId, question: Question) -> BoxFuture<Result<Bytes, AskError>> {
+    pub fn answering(self: Arc<Self>, from: NodeId, question: PeerRequest) -> BoxFuture<Result<Bytes, AskError>> {
         Box::pin(async move { self.answer(from, question).await })
     }
 }

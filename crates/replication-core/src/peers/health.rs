@@ -100,6 +100,8 @@ pub struct Health {
     /// This node's replicas that are behind and make no progress.
     stuck: Mutex<BTreeMap<GroupId, Lag>>,
     heard: Mutex<BTreeMap<NodeId, Heard>>,
+    /// Set while the cluster has a format in which this version does not serve. This node then leads no shard group.
+    pub awaits_format: AtomicBool,
     /// This node's disk hangs.
     stalled: AtomicBool,
     /// This node's replicas that have failed.

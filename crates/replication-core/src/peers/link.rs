@@ -2,6 +2,7 @@
 
 use std::{error::Error as _, fmt, io, sync::Arc, time::Duration};
 
+use capabilities::Level;
 use futures_util::{StreamExt, stream};
 use proto::generated::peer::{
     Batch, FoundReply, FoundRequest, Hello, JoinReply, JoinRequest, Message, message::Kind, peer_client::PeerClient,
@@ -52,6 +53,8 @@ pub(crate) enum Down {
     Refused,
     /// The peer says that this node is no member of its cluster any more.
     Expelled,
+    /// The peer runs a release that this one does not talk to. The text says what to do.
+    TooOld(&'static str),
     /// Anything else: slow, cut off, or another node than the one that was meant.
     Unreachable,
 }
@@ -61,6 +64,7 @@ impl fmt::Display for Down {
         f.write_str(match self {
             Down::Refused => "its address refuses connections, or it is still starting",
             Down::Expelled => "it says that this node is not a member of its cluster",
+            Down::TooOld(advice) => advice,
             Down::Unreachable => "it does not answer",
         })
     }
@@ -71,8 +75,6 @@ pub(crate) trait LinkEvents: Send + Sync + 'static {
     fn up(&self, peer: NodeId, kind: LinkKind, boot: u64, announced: Announcement);
     fn down(&self, peer: NodeId, kind: LinkKind, why: Down);
     fn message(&self, peer: NodeId, message: Message);
-    /// Returns whether a peer is known to accept [`LinkKind::Lane`].
-    fn takes_lanes(&self, peer: NodeId) -> bool;
 }
 
 pub(crate) struct Link {
@@ -130,7 +132,6 @@ impl Link {
     async fn connect(&self) -> Result<(Streaming<Batch>, (u64, Announcement)), Down> {
         let endpoint = endpoint(&self.address).map_err(|_| Down::Unreachable)?;
         let connecting = match self.kind {
-            LinkKind::Lane(_) if !self.events.takes_lanes(self.peer) => return Err(Down::Unreachable),
             LinkKind::Lane(lane) => self.network.connect_lane(endpoint, lane),
             LinkKind::Raft | LinkKind::Control | LinkKind::Forward => self.network.connect(endpoint),
         };
@@ -159,6 +160,7 @@ impl Link {
             }
         })?;
         let hello = hello.and_then(hello_of).ok_or(Down::Unreachable)?;
+        Level::new(hello.features).check_peer().map_err(Down::TooOld)?;
         self.history.verify(self.peer, &hello.remembered);
         if self.history.is_reverted() {
             return Err(Down::Unreachable);

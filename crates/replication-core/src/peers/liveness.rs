@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use capabilities::{Capability, Level};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 use types::NodeId;
@@ -31,6 +30,8 @@ struct Peer {
     down_since: Instant,
     /// Whether its address has refused connections since it was up last.
     refused: bool,
+    /// What to do about it, if its release was too old at the last contact.
+    too_old: Option<&'static str>,
     /// The incarnation whose process is known to be gone. That remains so when later attempts to connect fail for
     /// another reason.
     gone: Option<u64>,
@@ -81,7 +82,7 @@ impl Liveness {
     pub(crate) fn up(&self, node: NodeId, boot: u64, announced: Announcement) -> bool {
         let mut peers = self.peers.lock();
         let peer = peers.entry(node).or_insert_with(Peer::new);
-        peer.up = true;
+        (peer.up, peer.too_old) = (true, None);
         let was_refused = std::mem::take(&mut peer.refused);
         peer.heard(boot, announced);
         drop(peers);
@@ -129,13 +130,14 @@ impl Liveness {
         }
     }
 
-    /// Notes that the forward link to a node is down. Returns whether the node was up until now, or has only now begun
-    /// to refuse connections.
+    /// Notes that the forward link to a node is down. Returns whether the node was up until now, has only now begun to
+    /// refuse connections, or has only now turned out to be too old.
     pub(crate) fn down(&self, node: NodeId, why: Down) -> bool {
         let mut peers = self.peers.lock();
         let peer = peers.entry(node).or_insert_with(Peer::new);
         let refused = why == Down::Refused;
-        let news = peer.up || (refused && !peer.refused);
+        let is_found_old = matches!(why, Down::TooOld(advice) if peer.too_old.replace(advice).is_none());
+        let news = peer.up || (refused && !peer.refused) || is_found_old;
         if peer.up {
             peer.down_since = Instant::now();
             peer.heard_at = peer.down_since;
@@ -150,18 +152,6 @@ impl Liveness {
         news
     }
 
-    /// Returns whether a node is known to have a lower feature level than `than`. That is `false` for a node that was
-    /// never heard of, and for one that has been silent for longer than `patience`: it may be gone for good, and must
-    /// not prevent its own removal from the cluster. After a founding, a node counts as older until it has reported its level,
-    /// or `patience` is over.
-    pub(crate) fn is_older(&self, node: NodeId, than: Level, patience: Duration) -> bool {
-        let peers = self.peers.lock();
-        match peers.get(&node).and_then(|peer| Some((peer, peer.announced.as_ref()?.level))) {
-            Some((peer, level)) => !level.includes(than) && (peer.up || peer.heard_at.elapsed() < patience),
-            None => self.is_awaited(patience),
-        }
-    }
-
     /// Notes that the cluster is new. All founders were running a moment ago, and may be of any version.
     pub fn set_founding(&self) {
         self.is_founding.store(true, Ordering::Relaxed);
@@ -169,25 +159,17 @@ impl Liveness {
 
     /// Returns whether a node is a founder of this new cluster that has yet to report its feature level, for at most `timeout`.
     pub fn awaits_level(&self, node: NodeId, timeout: Duration) -> bool {
-        self.is_awaited(timeout) && self.announced(node).is_none()
-    }
-
-    fn is_awaited(&self, timeout: Duration) -> bool {
-        self.is_founding.load(Ordering::Relaxed) && self.since.elapsed() < timeout
-    }
-
-    /// Returns whether a node has announced a level with this capability.
-    pub fn understands(&self, node: NodeId, what: Capability) -> bool {
-        self.peers
-            .lock()
-            .get(&node)
-            .and_then(|peer| peer.announced.as_ref())
-            .is_some_and(|announced| announced.level.has(what))
+        self.is_founding.load(Ordering::Relaxed) && self.since.elapsed() < timeout && self.announced(node).is_none()
     }
 
     /// Returns what the latest incarnation of a node has announced; `None` if this node has not heard from it.
     pub fn announced(&self, node: NodeId) -> Option<Announcement> {
         self.peers.lock().get(&node)?.announced.clone()
+    }
+
+    /// Says what to do about a peer whose release is too old.
+    pub fn too_old(&self, node: NodeId) -> Option<&'static str> {
+        self.peers.lock().get(&node)?.too_old
     }
 
     /// Returns whether the link to a peer is up.
@@ -229,6 +211,7 @@ impl Peer {
             up: false,
             down_since: now,
             refused: false,
+            too_old: None,
             gone: None,
             streams: 0,
             heard_at: now,

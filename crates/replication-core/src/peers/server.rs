@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, pin::Pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use capabilities::Level;
 use futures_util::{Stream, StreamExt};
 use openraft::{
     raft::{
@@ -18,6 +19,7 @@ use proto::{
         message::Kind,
         peer_server::{Peer, PeerServer},
     },
+    requests::PeerRequest,
 };
 use telemetry::task::TaskKind;
 use tokio::sync::mpsc;
@@ -33,11 +35,9 @@ use crate::peers::{
     snapshot, wire,
 };
 use crate::{
-    api::AskError,
-    api::BoxFuture,
+    api::{ASK_BYTES_MAX, AskError, BoxFuture},
     environment::{Listening, PeerCertificate},
     peers::announcement::Announcement,
-    peers::ask::Question,
     raft_types::{C, SnapshotData, Vote},
 };
 
@@ -107,7 +107,7 @@ pub trait Node: Send + Sync + 'static {
     /// Notes what a peer reports of its clock, disk, replicas and clients.
     fn health(&self, from: NodeId, health: p::Health);
     /// Answers a request for administration.
-    fn ask(&self, from: NodeId, question: Question) -> BoxFuture<Result<Bytes, AskError>>;
+    fn ask(&self, from: NodeId, question: PeerRequest) -> BoxFuture<Result<Bytes, AskError>>;
     /// Reads message bodies for a peer that lacks them; `None` when this node has no replica of the group.
     fn bodies(&self, group: GroupId, indexes: Vec<u64>) -> BoxFuture<Option<p::BodiesReply>>;
     /// Says whether the cluster can do without the store of a member.
@@ -191,6 +191,8 @@ impl Service {
         if hello.cluster_id != local.cluster_id {
             return Err(Status::permission_denied("this node belongs to another cluster"));
         }
+        // With the status of an expulsion, it would leave the cluster.
+        Level::new(hello.features).check_peer().map_err(Status::failed_precondition)?;
         if hello.to != local.node.0 {
             return Err(Status::permission_denied(format!("this is node {}, not node {}", local.node, hello.to)));
         }
@@ -303,15 +305,13 @@ impl Peer for Service {
 
     async fn ask(&self, request: Request<p::AskRequest>) -> Result<Response<p::AskReply>, Status> {
         let (local, certificate) = (self.local()?, certificate(&request));
-        let p::AskRequest { hello, question, request } = request.into_inner();
+        let p::AskRequest { hello, request } = request.into_inner();
         let peer = self.check(&local, &hello.unwrap_or_default(), &certificate)?;
-        let question = match request.map(|request| request.kind) {
-            Some(Some(request)) => Question::Typed(request),
-            // It is one of a later version.
-            Some(None) => return Ok(Response::new(p::AskReply::default())),
-            None => Question::Released(question),
+        // Otherwise it is one of a later version.
+        let Some(question) = request.and_then(|request| request.kind) else {
+            return Ok(Response::new(p::AskReply::default()));
         };
-        if question.is_too_large() {
+        if question.encoded_len() > ASK_BYTES_MAX {
             return Err(Status::out_of_range(AskError::TooLarge.to_string()));
         }
         match self.node.ask(peer, question).await {

@@ -154,8 +154,8 @@ pub(crate) async fn send(
     let question = p::BodiesRequest { hello: hello.clone(), group: group.0, indexes: Vec::new() };
     let kept_below = match client.bodies(question).await {
         Ok(reply) => reply.into_inner().next_index,
-        // An older version, or the metadata group, which has no bodies.
-        Err(status) if matches!(status.code(), Code::Unimplemented | Code::NotFound) => 0,
+        // The metadata group has no bodies.
+        Err(status) if status.code() == Code::NotFound => 0,
         Err(status) => return Err(status.to_string()),
     };
     let lost = source.bodies.faults().lost();

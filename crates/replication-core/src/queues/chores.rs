@@ -3,7 +3,6 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use capabilities::Capability;
 use futures_util::future::join_all;
 use metadata::{ClusterCommand, MoveCommand};
 use queue::Command;
@@ -45,8 +44,7 @@ impl Supervisor<ShardMachine, Reconcile> {
     async fn lead(&mut self) {
         // First what others wait for: a change of the voters may take seconds.
         let Proposals { of_group, of_sessions } = self.nodes_over();
-        let marks_loss = self.meta.read().has(Capability::NodeLoss);
-        let lost = || marks_loss.then_some(Command::NodeLoss).into_iter();
+        let lost = || std::iter::once(Command::NodeLoss);
         for commands in of_group.chunks(COMMANDS_MAX) {
             self.group.batcher.push(system_chunk(lost().chain(commands.iter().cloned()).collect()));
         }
@@ -80,7 +78,7 @@ impl Supervisor<ShardMachine, Reconcile> {
 
     /// Asks the metadata to move queues. What fails is found again by a later comparison.
     fn resize(&self, queues: Vec<(types::QueueId, metadata::Replicas)>) {
-        if queues.is_empty() || !self.meta.read().has(Capability::ReplicaCounts) {
+        if queues.is_empty() {
             return;
         }
         let moves =

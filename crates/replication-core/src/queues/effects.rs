@@ -16,7 +16,6 @@ mod waiting;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use capabilities::Capability;
 use queue::{ChunkReply, ChunkResult, Delivery, HeldPart, Outcome, Peeked, Reply};
 use types::{ConsumerKey, GroupId, NodeId, QueueId};
 
@@ -28,12 +27,10 @@ pub(crate) use self::{
 use self::{bodies::Unavailable, confirms::Replier};
 use crate::{
     api::{Answer, DeliveredRecord, PeekedRecords, SessionDelivery, Sessions},
-    meta::machine::MetaState,
     metrics,
     peers::{
         Peers,
         answers::{AnswerResult, Answered},
-        liveness::Liveness,
         wire,
     },
     queues::client::GroupClient,
@@ -53,8 +50,6 @@ pub(crate) struct Effects {
     pub sessions: Arc<dyn Sessions>,
     pub client: Arc<GroupClient>,
     pub peers: Arc<Peers>,
-    pub liveness: Arc<Liveness>,
-    pub meta: Arc<MetaState>,
     /// `None` for the group in memory.
     pub batcher: Option<Arc<Batcher>>,
     pub behind: Behind,
@@ -154,7 +149,7 @@ impl Effects {
         }
         let node = consumer.session.node;
         let part = if self.has_room(node) { behind::part(delivery) } else { 0 };
-        if part < delivery.messages.len() && self.asks(node) {
+        if part < delivery.messages.len() {
             delivery.messages.truncate(part);
             self.behind.insert(consumer, queue);
         }
@@ -164,12 +159,6 @@ impl Effects {
     /// Returns whether the link to a node takes more messages.
     fn has_room(&self, node: NodeId) -> bool {
         node == self.node || self.peers.has_room(node)
-    }
-
-    /// Returns whether the sessions of a node ask for messages that they were not given: those of older versions do
-    /// not.
-    fn asks(&self, node: NodeId) -> bool {
-        node == self.node || self.liveness.understands(node, Capability::DeliveriesInParts)
     }
 
     /// Sends a session the next part of what its consumer holds.
@@ -201,7 +190,7 @@ impl Effects {
             if node == NodeId::default() {
                 continue; // The group's own commands are nobody's.
             }
-            let (result, bytes) = self.result(node, reply.result).await;
+            let (result, bytes) = self.result(reply.result).await;
             let answered = Answered { boot: reply.producer.boot, seq: reply.seq, result };
             match answers.iter_mut().find(|(to, ..)| *to == node) {
                 Some((_, list, size)) => {
@@ -221,7 +210,7 @@ impl Effects {
     }
 
     /// Returns the answers with the message records that they carry, and the size of these records.
-    async fn result(&mut self, node: NodeId, result: ChunkResult) -> (AnswerResult, usize) {
+    async fn result(&mut self, result: ChunkResult) -> (AnswerResult, usize) {
         let ChunkResult::Applied(replies) = result else { return (AnswerResult::plain(result), 0) };
         let mut bytes = 0;
         let mut answers = Vec::with_capacity(replies.len());
@@ -234,7 +223,7 @@ impl Effects {
                 }
                 reply if reply.is_half_done() => Answer::Repairing { retry_after: CATCH_UP_PAUSE },
                 Reply::Peeked(peeked) => {
-                    let answer = self.peeked(node, peeked).await;
+                    let answer = self.peeked(peeked).await;
                     if let Answer::Peeked(page) = &answer {
                         bytes += page.records.iter().map(Bytes::len).sum::<usize>();
                     }
@@ -249,19 +238,19 @@ impl Effects {
     async fn read(&mut self, messages: Vec<types::MessageRef>, done: tokio::sync::oneshot::Sender<Answer>) {
         self.bodies.expect(messages.iter().map(|message| message.index));
         // The reader is gone only if the node stops.
-        done.send(self.peeked(self.node, Peeked { messages, ..Peeked::default() }).await).ok();
+        done.send(self.peeked(Peeked { messages, ..Peeked::default() }).await).ok();
     }
 
-    /// Loads the records of a page for a session of `node`.
-    async fn peeked(&mut self, node: NodeId, peeked: Peeked) -> Answer {
+    /// Loads the records of a page.
+    async fn peeked(&mut self, peeked: Peeked) -> Answer {
         let mut records = Vec::with_capacity(peeked.messages.len());
         for message in &peeked.messages {
             match self.bodies.record(message).await {
                 Ok(record) => records.push(record),
-                Err(Unavailable::Awaited) if self.waits_for_repairs(node) => {
+                Err(Unavailable::Awaited) => {
                     return Answer::Repairing { retry_after: self.bodies.retry_after(message.index) };
                 }
-                Err(Unavailable::Awaited | Unavailable::Lost) => records.push(Bytes::new()),
+                Err(Unavailable::Lost) => records.push(Bytes::new()),
             }
         }
         Answer::Peeked(PeekedRecords {
@@ -272,13 +261,6 @@ impl Effects {
             places: peeked.places,
             next_place: peeked.next_place,
         })
-    }
-
-    /// Returns whether the sessions of a node know [`Answer::Repairing`].
-    fn waits_for_repairs(&self, node: NodeId) -> bool {
-        node == self.node
-            || self.meta.read().has(Capability::BodyRepair)
-            || self.liveness.understands(node, Capability::BodyRepair)
     }
 
     /// Sends a delivery, up to the first message that is being repaired. `is_asked` says that it answers the session.
@@ -293,8 +275,8 @@ impl Effects {
         for (seq, delivered) in (first_seq..).zip(messages) {
             let (record, is_lost) = match self.bodies.record(&delivered.message).await {
                 Ok(record) => (record, false),
-                Err(Unavailable::Lost) if self.meta.read().has(Capability::LostMessages) => (Bytes::new(), true),
-                Err(Unavailable::Lost | Unavailable::Awaited) => {
+                Err(Unavailable::Lost) => (Bytes::new(), true),
+                Err(Unavailable::Awaited) => {
                     self.behind.insert(consumer, queue);
                     self.stalled.insert((consumer, queue), seq);
                     // The session may have that message from an earlier leader, so it is to ask once.
@@ -303,7 +285,7 @@ impl Effects {
                 }
             };
             if bytes > 0 && bytes + record.len() > PART_BYTES {
-                // Its messages have large headers, or it goes to a node that cannot ask.
+                // Its messages have large headers.
                 let next_seq = out.first_seq + u64::try_from(out.messages.len()).unwrap_or(0);
                 let next = SessionDelivery { first_seq: next_seq, messages: Vec::new(), ..out };
                 self.hand_over(std::mem::replace(&mut out, next));

@@ -3,7 +3,6 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use capabilities::Capability;
 use parking_lot::Mutex;
 use queue::{At, Command, Outcome};
 use tokio::sync::Notify;
@@ -23,7 +22,6 @@ use crate::{
         reconcile::Reconcile,
         reply_cache::ReplyCache,
         spill::LocalBodies,
-        timeout_cache::TimeoutCache,
         trim::Ledger,
     },
     raft::{batcher::Submission, group_time::GroupTime},
@@ -57,8 +55,6 @@ impl LocalQueue {
 pub(crate) struct LocalGroup {
     pub queue: Arc<LocalQueue>,
     pub machine: Arc<Mutex<queue::Machine>>,
-    /// Locked after `machine`.
-    pub timeouts: Arc<Mutex<TimeoutCache>>,
     pub bodies: Arc<LocalBodies>,
     pub ledger: Arc<Ledger>,
     pub effects: Arc<EffectQueue>,
@@ -154,14 +150,11 @@ impl LocalGroup {
         let proposed_at = self.queue.time.read(time.earliest);
         // Whoever sees the new state finds its outcome in the queue of effects.
         let mut machine = self.machine.lock();
-        if let Some(doubt) = time.doubt(machine.data_format()) {
+        if let Some(doubt) = time.doubt() {
             chunks.insert(0, queue::Chunk { commands: vec![doubt], ..queue::Chunk::default() });
         }
         machine.apply_entry(At { index, proposed_at }, &chunks, &mut outcome);
         replies.record_and_fill(&chunks, &mut outcome.replies);
-        if !machine.has(Capability::TimeoutNotices) {
-            self.timeouts.lock().record(&outcome.cancelled);
-        }
         crate::metrics::duplicates(outcome.duplicates);
         self.ledger.applied(index, blob.slot_count(), &blob);
         self.effects.push(Effect::Outcome(outcome));

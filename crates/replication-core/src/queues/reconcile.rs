@@ -70,7 +70,9 @@ impl Reconcile {
         queues: &queue::Machine,
     ) -> Round {
         let mut round = Round::default();
-        round.commands.extend(queues.command_to_follow(meta.data_format()));
+        round
+            .commands
+            .extend(queues.command_to_follow(meta.data_format().at_least(capabilities::DataFormat::PREVIOUS)));
         if group.local_node().is_none() {
             // With older metadata, a queue that has arrived would be deleted, and one that has left created.
             if meta.moves().epoch(group) >= queues.epoch()

@@ -10,10 +10,7 @@ mod steps;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
 };
 
 use metadata::Event;
@@ -45,8 +42,6 @@ pub struct Router {
     /// Hears of the metadata after the router.
     observer: Arc<dyn MetadataObserver>,
     allowance: Arc<Allowance>,
-    /// The data directory has format 3, so chunks may have target sets.
-    pub is_format_marked: AtomicBool,
     /// Locked before the clients and the holdings.
     state: Arc<RwLock<State>>,
     clients: RwLock<BTreeMap<GroupId, Arc<GroupClient>>>,
@@ -104,7 +99,6 @@ impl Router {
             sessions,
             observer,
             allowance,
-            is_format_marked: AtomicBool::new(false),
             state: Arc::default(),
             clients: RwLock::default(),
             holdings: Arc::default(),
@@ -158,7 +152,7 @@ impl Router {
     /// Does as [`Groups::submit`](crate::api::Groups::submit), always through the log.
     pub(crate) fn submit(&self, address: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
         if address.local_node().is_some() {
-            return self.client(address).submit(self.encoding(&commands), session, token, commands, blob);
+            return self.client(address).submit(encoding(&commands), session, token, commands, blob);
         }
         let request = Request { blob, ..Request::new(address, session, commands) }.with_token(token);
         if steps::is_wide(&request) {
@@ -293,18 +287,12 @@ impl Router {
     }
 
     fn dispatch(&self, places: &Places, request: Request, refused: &mut Vec<Waiter>) {
-        let mut send = |(group, part): (GroupId, Request)| {
-            refused.extend(self.client(group).send(self.encoding(&part.commands), part))
-        };
+        let mut send =
+            |(group, part): (GroupId, Request)| refused.extend(self.client(group).send(encoding(&part.commands), part));
         match places.only_group(&request) {
             Some(group) => send((group, request)),
             None => split::by_group(request, places, &self.sessions).into_iter().for_each(send),
         }
-    }
-
-    fn encoding(&self, commands: &[Command]) -> Encoding {
-        let takes_target_sets = self.is_format_marked.load(Ordering::Relaxed);
-        if takes_target_sets && proto::chunk::has_fan_out(commands) { Encoding::TargetSets } else { Encoding::Plain }
     }
 
     fn release(self: &Arc<Self>) {
@@ -396,6 +384,10 @@ impl MetadataObserver for Router {
         self.notify();
         self.observer.replaced(machine);
     }
+}
+
+fn encoding(commands: &[Command]) -> Encoding {
+    if proto::chunk::has_fan_out(commands) { Encoding::TargetSets } else { Encoding::Plain }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Translates the settings of a queue from the terms of the metadata to those of the queue machine. Nothing else does
 //! that.
 
-use capabilities::Capability;
+use capabilities::{Capability, DataFormat};
 use queue::{
     Command, DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, Retention,
     RetryKind,
@@ -11,7 +11,7 @@ use types::{GroupId, QueueId, Timestamp};
 /// Returns the command that creates a queue or a stream in its group, in the cluster's data format.
 pub fn create_command(machine: &metadata::Machine, queue: QueueId) -> Command {
     match machine.queue_by_id(queue).and_then(|queue| retention(machine, queue)) {
-        Some(retention) if machine.has(Capability::StreamMachine) => {
+        Some(retention) => {
             // A stream of this name may have been lost in a recovery or restore, and its readers remember their offsets.
             let generation = if machine.has(Capability::OffsetFloor) { machine.cluster().generation } else { 0 };
             Command::Stream(stream::Command::Create {
@@ -20,7 +20,7 @@ pub fn create_command(machine: &metadata::Machine, queue: QueueId) -> Command {
                 retention,
             })
         }
-        Some(_) | None => Command::CreateQueue { queue, config: queue_config(machine, queue) },
+        None => Command::CreateQueue { queue, config: queue_config(machine, queue) },
     }
 }
 
@@ -37,7 +37,7 @@ pub fn restart_commands(meta: &metadata::Machine, group: GroupId, generation: u6
         moved: queues().filter(|queue| queue.first_group.is_some()).map(|queue| queue.id).collect(),
     };
     // The replica's format is not known here, and a switch that it has made already changes nothing.
-    let mut commands = Vec::from_iter(queue::Machine::new().command_to_follow(Capability::ForcedRecovery.format()));
+    let mut commands = Vec::from_iter(queue::Machine::new().command_to_follow(DataFormat::PREVIOUS));
     for queue in queues() {
         commands.push(create_command(meta, queue.id));
         // A time to live that has been lifted since must not expire the messages.
@@ -53,9 +53,7 @@ pub fn restart_commands(meta: &metadata::Machine, group: GroupId, generation: u6
 /// Returns the command that updates the settings of a queue or a stream, if they differ from those in the metadata.
 pub(crate) fn configure_command(meta: &metadata::Machine, queues: &queue::Machine, queue: QueueId) -> Option<Command> {
     let declared = meta.queue_by_id(queue)?;
-    if queues.has(Capability::StreamMachine)
-        && let Some(retention) = retention(meta, declared)
-    {
+    if let Some(retention) = retention(meta, declared) {
         let configure = Command::Stream(stream::Command::Configure { stream: queue, retention });
         return (retention != queues.stream_retention(queue)?).then_some(configure);
     }
@@ -75,20 +73,16 @@ fn retention(machine: &metadata::Machine, queue: &metadata::Queue) -> Option<Ret
 }
 
 /// Returns the settings of a queue for its machine: declared arguments and policies, merged. For a queue that the
-/// metadata does not have, returns the defaults; for a stream, its settings in data format 2.
+/// metadata does not have, returns the defaults.
 pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig {
     let Some(queue) = machine.queue_by_id(queue) else { return QueueConfig::default() };
-    if let Some(retention) = retention(machine, queue) {
-        return QueueConfig::of_stream(retention);
-    }
     let settings = machine.effective_queue(queue);
     let strategy = match settings.dead_letter_strategy {
         metadata::DeadLetterStrategy::Park if machine.has(Capability::Parking) => DeadLetterStrategy::Park,
         metadata::DeadLetterStrategy::Park | metadata::DeadLetterStrategy::AtMostOnce => DeadLetterStrategy::AtMostOnce,
         metadata::DeadLetterStrategy::AtLeastOnce => DeadLetterStrategy::AtLeastOnce,
     };
-    let deduplication = settings.deduplication.filter(|_| machine.has(Capability::Deduplication));
-    let offline = if !settings.drops_qos0_offline || !machine.has(Capability::OfflineDrops) {
+    let offline = if !settings.drops_qos0_offline {
         Offline::Keep
     } else if queue.name.as_bytes().ends_with(b"qos0") {
         Offline::DropAll
@@ -98,14 +92,11 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
     QueueConfig {
         offline,
         is_paused: queue.is_paused,
-        is_quorum: queue.declared_type == metadata::QueueType::Quorum && machine.has(Capability::PassedMessages),
-        grouping: match settings.groups {
-            Some(metadata::MessageGroups { key, is_ordered, is_fair }) if machine.has(Capability::MessageGroups) => {
-                Some(Box::new(Grouping { key, is_ordered, is_fair }))
-            }
-            Some(_) | None => None,
-        },
-        deduplication: deduplication.map(|wanted| Deduplication::new(wanted.keys_max, wanted.ttl_ms)),
+        is_quorum: queue.declared_type == metadata::QueueType::Quorum,
+        grouping: settings.groups.map(|metadata::MessageGroups { key, is_ordered, is_fair }| {
+            Box::new(Grouping { key, is_ordered, is_fair })
+        }),
+        deduplication: settings.deduplication.map(|wanted| Deduplication::new(wanted.keys_max, wanted.ttl_ms)),
         message_ttl_ms: settings.message_ttl_ms,
         expires_ms: settings.expires_ms,
         max_length: settings.max_length,

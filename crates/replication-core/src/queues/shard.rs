@@ -4,8 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use capabilities::Capability;
-use queue::{At, Chunk, Command, Mark, Move, Outcome, StreamFacts, StreamQuestion, StreamStart};
+use queue::{At, Chunk, Command, Mark, Move, Outcome, StreamStart};
 use storage::LogStore;
 use tokio::sync::{Notify, watch};
 use types::{ConsumerKey, GroupId, NodeId, QueueId, Timestamp};
@@ -20,7 +19,6 @@ use crate::{
         disconnected::Disconnected,
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES, PendingJob},
         reply_cache::ReplyCache,
-        timeout_cache::TimeoutCache,
         traffic::Traffic,
         trim::Ledger,
     },
@@ -50,7 +48,6 @@ pub struct ShardMachine {
     cost: usize,
     disconnected: Disconnected,
     replies: ReplyCache,
-    timeouts: TimeoutCache,
     /// The number of messages in the entries since the last sample.
     messages: u64,
     urgency: Urgency,
@@ -95,7 +92,6 @@ impl ShardMachine {
             urgency: Urgency::default(),
             disconnected: Disconnected::default(),
             replies: ReplyCache::default(),
-            timeouts: TimeoutCache::default(),
             cluster_format: Arc::default(),
         }
     }
@@ -111,13 +107,6 @@ impl ShardMachine {
         let is_empty = self.queues.read_stream(queue, start).next().is_none();
         let is_gap = || self.queues.stream_state(queue).is_some_and(|state| start.is_before(state.next_offset));
         (is_empty && !is_gap()).then(|| self.awaited.entry(queue).or_default().subscribe())
-    }
-
-    /// Answers a question if this node leads. The answer waits while a group of consumers is as it was seen.
-    pub(crate) fn ask_stream(&mut self, queue: QueueId, question: &StreamQuestion) -> Option<Lookup<StreamFacts>> {
-        let facts = self.batcher.leading().map(|_| self.queues.stream_facts(queue, question))?;
-        let is_known = matches!(question, StreamQuestion::Group(_, seen) if *seen == facts.members);
-        Some(if is_known { self.watch_consumers(queue) } else { Lookup::Ready(facts) })
     }
 
     /// Answers a query if this node leads. The answer waits while the asker knows it.
@@ -193,7 +182,7 @@ impl ShardMachine {
         if self.batcher.leading().is_none() {
             return;
         }
-        reissue(&self.queues, &self.timeouts, &self.effects, node);
+        reissue(&self.queues, &self.effects, node);
     }
 
     /// Returns the next messages of a queue that are to be labelled, if this node leads the group.
@@ -218,12 +207,11 @@ impl ShardMachine {
     }
 }
 
-/// Sends everything that the sessions of `node` hold to that node again, and the notices of their recent timeouts. Dead
+/// Sends everything that the sessions of `node` hold to that node again. Dead
 /// letters are not part of that: the leader itself forwards them.
-pub(crate) fn reissue(queues: &queue::Machine, timeouts: &TimeoutCache, effects: &EffectQueue, node: NodeId) {
+pub(crate) fn reissue(queues: &queue::Machine, effects: &EffectQueue, node: NodeId) {
     let mut outcome = Outcome::default();
     queues.reissue_to(node, &mut outcome);
-    outcome.cancelled.extend(timeouts.of_node(node));
     effects.push(Effect::Anew(node));
     effects.push(Effect::Outcome(outcome));
 }
@@ -258,9 +246,6 @@ impl Machine for ShardMachine {
             runtime.spawn_blocking(move || drop(garbage));
         }
         self.replies.record_and_fill(&chunks, &mut outcome.replies);
-        if !self.queues.has(Capability::TimeoutNotices) {
-            self.timeouts.record(&outcome.cancelled);
-        }
         self.disconnected.applied(&chunks, &self.queues);
         if !self.awaited.is_empty() || !self.watched.is_empty() {
             self.wake_readers(&chunks);
@@ -312,12 +297,10 @@ impl Machine for ShardMachine {
         self.urgency.raise_to(self.queues.next_index());
         let mut outcome = Outcome::default();
         self.queues.reissue(&mut outcome);
-        outcome.cancelled.extend(self.timeouts.all());
         self.effects.push(Effect::Lead(term));
         self.effects.push(Effect::Outcome(outcome));
         // A tick at once carries the preamble, which gives unused queues the time since the last entry.
-        let resumes = self.queues.has(Capability::PatientExpiry);
-        self.deadlines.lead(deadlines::due(&self.queues).map(|due| if resumes { Timestamp::default() } else { due }));
+        self.deadlines.lead(deadlines::due(&self.queues).map(|_| Timestamp::default()));
         // This replica may have the bodies of messages that were withheld under the last leader.
         self.bodies.review();
     }

@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use capabilities::Capability;
 use metadata::{Cluster, ClusterCommand, Observed, Plan};
 use replication_core::{
     config::Timers,
@@ -39,7 +38,9 @@ impl Chores<MetaMachine> for Moves {
         // Nodes that have no vote follow the metadata all the same.
         let members: BTreeSet<NodeId> = supervisor.meta.members().nodes().into_iter().collect();
         supervisor.reconfigure(|_| members.clone()).await;
-        place(supervisor).await;
+        if !supervisor.group.health.awaits_format.load(std::sync::atomic::Ordering::Relaxed) {
+            place(supervisor).await;
+        }
     }
 }
 
@@ -93,9 +94,7 @@ fn observe_as_leader(supervisor: &mut MetaSupervisor, cluster: &Cluster) -> Obse
         observe(supervisor.node, cluster, &supervisor.liveness, &supervisor.group.health, &supervisor.timers);
     let caught_up = |node: &NodeId| *node == supervisor.node || supervisor.group.is_caught_up(*node);
     observed.caught_up = cluster.members.keys().copied().filter(caught_up).collect();
-    if supervisor.meta.read().has(Capability::QueueMoves) {
-        observed.groups_per_node = supervisor.groups_per_node;
-    }
+    observed.groups_per_node = supervisor.groups_per_node;
     supervisor.kept.look(cluster, &mut observed, Instant::now());
     observed
 }

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use capabilities::Capability;
+use capabilities::DataFormat;
 use prost::Message as _;
 use proto::generated::peer::{FoundReply, FoundRequest, Member, Members};
 use replication_core::{config::Founder, environment::Network, log_codec, peers::found_at};
@@ -62,22 +62,8 @@ pub enum RecoverError {
 /// Returns the names of the other members of the data directory's cluster that are running, and how many members the
 /// cluster has in all.
 ///
-/// `configured` are the founders in the configuration, whose addresses are tried first. The data directory must say the
-/// cluster's name; for one that was last used by a version that did not store it, see [`members_up_in`].
-///
-/// # Errors
-/// When the data directory belongs to no cluster, or the disk fails.
-#[deprecated(note = "use `members_up_in`")]
-pub async fn members_up(
-    store: &Arc<dyn LogStore>,
-    configured: &[Founder],
-    network: &dyn Network,
-) -> Result<(Vec<String>, usize), RecoverError> {
-    members_up_in("", store, configured, network).await
-}
-
-/// Returns the running members as [`members_up`] does, and uses `cluster_name` when the data directory does not say the
-/// cluster's name. Nodes answer only those who know that name.
+/// `configured` are the founders in the configuration, whose addresses are tried first. Nodes answer only those who know the
+/// cluster's name, and `cluster_name` is used when the data directory does not say it.
 ///
 /// # Errors
 /// When the data directory belongs to no cluster, or the disk fails.
@@ -180,7 +166,7 @@ pub(crate) fn read_nodes(store: &dyn LogStore, key: &str) -> Result<BTreeSet<Nod
 /// Writes such a value. Blocks until it is durable.
 pub(crate) fn write_nodes(store: &dyn LogStore, key: &str, nodes: &BTreeSet<NodeId>) -> Result<(), storage::Error> {
     // An older version would ignore it.
-    store.raise_format(Capability::ForcedRecovery.format())?;
+    store.raise_format(DataFormat::PREVIOUS)?;
     store.write_node_value(key, nodes.iter().flat_map(|node| node.0.to_le_bytes()).collect())
 }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use capabilities::Capability;
+use capabilities::DataFormat;
 use metadata::{Cluster, Command, Home, Moves, NodeGone, Record};
 use proto::generated::peer::FoundRequest;
 use replication_core::{
@@ -82,7 +82,7 @@ pub fn into_store(
     let (node, now) =
         (Founding::found_alone(config, contents.manifest().shards, store)?, config.environment.clock.now());
     let mut metadata = without_members(&contents.metadata, contents.generation(), node, now)?;
-    metadata.apply(&Command::adopt(Capability::PartialRestore.format()), now);
+    metadata.apply(&Command::adopt(DataFormat::PREVIOUS), now);
     install(store, (GroupId::META, node), 0, proto::metadata::encode_snapshot(&metadata), Vec::new())?;
     let (mut batch, mut bytes) = (BTreeMap::<GroupId, Vec<_>>::new(), 0);
     contents.read_shards(now, &mut |group, part| {

@@ -13,7 +13,7 @@ use std::{
 
 use archive::{GroupWriter, Manifest};
 use bytes::{Bytes, BytesMut};
-use capabilities::Capability;
+use capabilities::DataFormat;
 use prost::Message as _;
 use proto::generated::peer::FoundReply;
 use replication_core::{
@@ -90,7 +90,7 @@ pub fn write(source: Source<'_>, id: u64, now: Timestamp, out: &mut dyn Write) -
         (1..=count).map(|group| Shard::replay(source, GroupId(group), &metadata, &mut report)).collect();
     // The groups may have ended at different moments, and remember each other's numbers, as after a forced recovery.
     let generation = metadata.cluster().generation + 1;
-    metadata.apply(&metadata::Command::adopt(Capability::ForcedRecovery.format()), now);
+    metadata.apply(&metadata::Command::adopt(DataFormat::PREVIOUS), now);
     let committed: BTreeSet<_> = shards.iter().flat_map(|shard| shard.queues.known_commits()).collect();
     for shard in &mut shards {
         shard.queues.end_transactions(|transaction| committed.contains(&transaction));

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 
-use capabilities::{Capability, Level, Missing};
+use capabilities::{Level, Missing};
 use metadata::{Admission, ClusterCommand, ClusterRefusal, Command, MemberState, Plan, Refusal, Reply};
 use proto::generated::peer::{JoinReply, JoinRequest};
 use replication_core::{api::MetadataUnavailable, environment::Secrets, meta::members::OwnState, peers};
@@ -129,7 +129,7 @@ impl Replication {
     }
 
     /// After a founding, waits a few seconds at most until all founders have reported their feature levels. Until then the
-    /// cluster uses only what the oldest version understands.
+    /// cluster cannot switch to the latest format.
     pub async fn levels_known(&self) {
         let inner = &self.0;
         let is_awaited =
@@ -309,9 +309,7 @@ impl Inner {
             observe(self.identity.node, &cluster, &self.host.liveness, &self.host.health, &self.host.config.timers);
         // Whether a newcomer has caught up only the leader knows.
         observed.caught_up.clear();
-        if self.host.meta.read().has(Capability::QueueMoves)
-            && self.host.meta.known_leader() == Some(self.identity.node)
-        {
+        if self.host.meta.known_leader() == Some(self.identity.node) {
             observed.groups_per_node = self.host.config.groups_per_node();
         }
         let zones = self.host.meta.read().zones().clone();
@@ -341,8 +339,7 @@ impl Inner {
         member.ok_or_else(|| ClusterError::NoSuchNode(name.to_owned()))
     }
 
-    /// Records the founding members in the metadata. This happens only with the first change, so that a cluster in the
-    /// middle of an upgrade to this version gets no commands that some of its nodes do not know.
+    /// Records the founding members in the metadata. This happens with the first change.
     pub(super) async fn record(&self) -> Result<(), ClusterError> {
         if let Some(record) = self.host.members.record_command() {
             self.change(record).await?;
@@ -355,7 +352,6 @@ impl Inner {
     }
 
     pub(super) async fn change(&self, command: ClusterCommand) -> Result<Reply, ClusterError> {
-        self.host.require(Capability::MembershipChanges)?;
         match self.host.meta.propose(&Command::Cluster(command)).await? {
             Reply::Refused(refusal) => Err(ClusterError::Refused(refusal.reply_text())),
             reply => Ok(reply),
@@ -370,6 +366,9 @@ impl Inner {
         }
         if request.version != peers::VERSION {
             return refused(format!("protocol version {} is not supported here", request.version));
+        }
+        if let Err(advice) = Level::new(request.features).check_peer() {
+            return refused(advice.to_owned());
         }
         if !Level::new(request.features).includes(self.host.meta.read().level_in_use()) {
             return refused("the cluster is of a newer version: upgrade this node".to_owned());

@@ -8,7 +8,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use capabilities::{Capability, Missing};
 use futures_util::future::join_all;
 use prost::Message as _;
 use proto::generated::peer::{self as p, DiskReply, DiskRequest, disk_request::Kind};
@@ -143,7 +142,7 @@ impl Replication {
     /// Messages that a consumer holds stay.
     ///
     /// # Errors
-    /// Before data format 4, when the queue's group has no leader, and without `force` while a replica has not answered.
+    /// When the queue's group has no leader, and without `force` while a replica has not answered.
     pub async fn drop_lost(&self, queue: QueueId, force: bool) -> Result<u64, ClusterError> {
         let inner = &self.0.disks;
         let refused = |why: &str| ClusterError::Refused(format!("cannot drop the lost messages: {why}"));
@@ -152,7 +151,6 @@ impl Replication {
         if group.local_node().is_some() {
             return Ok(0);
         }
-        inner.host.require(Capability::LostMessages)?;
         // A leader that cannot commit has not announced itself, so only the replicas know it.
         let elected = inner.host.shards.read().get(&group).and_then(|shard| shard.leader());
         let leader = elected.or_else(|| self.leader(group)).ok_or_else(|| refused("the queue has no leader"))?;
@@ -186,15 +184,12 @@ impl DiskService {
     }
 
     async fn ask_disk(&self, node: NodeId, kind: Kind, limit: Duration) -> Result<DiskReply, String> {
-        let older = || Missing { capability: Capability::DiskReports, member: Some("it".to_owned()) }.to_string();
         let reply = if node == self.host.node {
             self.serve_disk(kind).await
-        } else if self.host.liveness.is_up(node) && !self.host.liveness.understands(node, Capability::DiskReports) {
-            return Err(older());
         } else {
             let request = PeerRequest::Disk(DiskRequest { kind: Some(kind) });
             let answer = self.host.asking.request(node, request, limit).await.map_err(|error| error.to_string())?;
-            DiskReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or_else(older)?
+            DiskReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or("it does not know the request")?
         };
         if reply.error.is_empty() { Ok(reply) } else { Err(reply.error) }
     }

@@ -1,26 +1,49 @@
 //! Switches the cluster's data format, and follows the switch on this node (ADR 0012).
 //!
-//! Older versions cannot read a new format, so a switch ends the possibility of a downgrade. [`super::upgrade`] decides when
-//! it is due.
+//! A node serves only in the previous format and in its own. With an older one it follows and votes, but leads no shard group
+//! and admits no client until the cluster has switched to the previous format. [`super::upgrade`] decides when the latest is due.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
-use capabilities::{Capability, DataFormat, Requirement};
+use capabilities::{DataFormat, Level};
 use replication_core::blocking;
+use tokio::time::sleep;
 use types::NodeId;
 
-use super::{Inner, Replication};
+use super::{Inner, Replication, UpgradeStatus};
+
+/// The time between two looks at a cluster that has yet to switch. Every new cluster has, and its first clients wait.
+const LOOK: Duration = Duration::from_millis(20);
+
+impl UpgradeStatus {
+    /// Returns what keeps a cluster with an older format from switching to the previous one; `None` if nothing does. A dead
+    /// member must not keep the data closed for good, so a majority of this version is enough.
+    fn obstacle_to_serving(&self, voters: &[NodeId]) -> Option<String> {
+        if let Some(holder) = self.members.iter().find(|member| member.holds_upgrade) {
+            let name = &holder.name;
+            return Some(format!(
+                "node {name} holds it with cluster.hold_upgrade: run `quorate ctl upgrade finish` on this node"
+            ));
+        }
+        let upgraded =
+            self.members.iter().filter(|member| member.level.is_some_and(|level| level.includes(Level::OWN)));
+        let has_majority = upgraded.filter(|member| voters.contains(&member.node)).count() * 2 > voters.len();
+        let down = self.members.iter().find(|member| !member.is_up).filter(|_| !has_majority)?;
+        Some(format!("node {} is down: start it, or a majority of the nodes with this version", down.name))
+    }
+}
 
 impl Replication {
-    /// Switches the cluster to a data format if all members read it, even if their settings hold the upgrade. Returns whether
-    /// the cluster has that format.
+    /// Switches the cluster to a data format if all members read it. Returns whether the cluster has that format.
     ///
     /// Any node may call it, any number of times. Each shard group follows at an index of its own log.
     pub async fn adopt(&self, format: DataFormat) -> bool {
         let inner = &self.0;
         let is_adopted = || inner.host.meta.read().data_format().includes(format);
-        let is_read_by_all = inner.host.member_without(Requirement::Format(format)).is_none();
-        if !is_adopted() && is_read_by_all && !self.upgrade_status().would_split(format) {
+        if !is_adopted() && inner.member_without(format).is_none() && !self.upgrade_status().would_split(format) {
             // Without an answer the caller tries again.
             inner.host.meta.propose(&metadata::Command::adopt(format)).await.ok();
         }
@@ -28,22 +51,67 @@ impl Replication {
         is_adopted()
     }
 
-    /// Returns whether another node has announced a level with this capability.
-    pub fn peer_has(&self, node: NodeId, capability: Capability) -> bool {
-        self.0.host.liveness.understands(node, capability)
+    /// Says why this node serves no client because of the cluster's data format; `None` if it may.
+    pub fn unserved_format(&self) -> Option<String> {
+        if self.0.is_served() {
+            return None;
+        }
+        let waiting = format!("waiting for the cluster to switch to data format {}", DataFormat::PREVIOUS);
+        let obstacle = self.obstacle_to_serving().map(|obstacle| format!(" ({obstacle})"));
+        Some(waiting + &obstacle.unwrap_or_default())
+    }
+
+    /// Waits until the cluster has a format in which this node serves.
+    pub async fn format_served(&self) {
+        while !self.0.is_served() {
+            sleep(LOOK).await;
+        }
+    }
+
+    /// Says what to do about a member whose release this one does not talk to.
+    pub fn too_old(&self, node: NodeId) -> Option<&'static str> {
+        self.0.host.liveness.too_old(node)
+    }
+
+    /// Switches a cluster with an older format to the previous one, as soon as that is due.
+    pub(super) async fn reach_served_format(self) {
+        loop {
+            self.0.mark_data_format().await;
+            if self.0.is_served() {
+                return;
+            }
+            let is_due = !self.0.is_behind() && self.obstacle_to_serving().is_none();
+            let switch = metadata::Command::adopt(DataFormat::PREVIOUS);
+            let has_switched = || self.0.host.meta.read().has(DataFormat::PREVIOUS);
+            // Without an answer it is proposed again.
+            if !is_due || has_switched() || self.0.host.meta.change(&switch).await.is_err() {
+                sleep(LOOK).await;
+            }
+        }
+    }
+
+    fn obstacle_to_serving(&self) -> Option<String> {
+        let voters = self.0.host.meta_group.get().map(|group| Vec::from_iter(group.voters()));
+        self.upgrade_status().obstacle_to_serving(&voters.unwrap_or_default())
     }
 }
 
 impl Inner {
-    /// Returns the switch that has to come before this command, and can: it creates a stream in a format without streams.
-    /// A declaration that is refused anyway must not end the possibility of a downgrade.
-    pub(super) fn switch_due_before(&self, command: &metadata::Command) -> Option<metadata::Command> {
-        if !command.declares_stream() || self.host.meta.read().takes_streams() {
+    /// Returns whether the store says that the cluster has a format in which this node serves. Unlike the metadata, it says so
+    /// from the node's start on.
+    pub(super) fn is_served(&self) -> bool {
+        self.marked_format.lock().includes(DataFormat::PREVIOUS)
+    }
+
+    /// See [`Metadata::member_without`](crate::Metadata::member_without).
+    pub(super) fn member_without(&self, format: DataFormat) -> Option<String> {
+        if self.host.meta.read().has(format) {
             return None;
         }
-        let creates_stream = self.host.meta.read().would_create_stream(command);
-        let is_due = creates_stream && self.host.member_without(Capability::StreamMachine.requirement()).is_none();
-        is_due.then(|| metadata::Command::adopt(Capability::StreamMachine.format()))
+        // A silent member counts too: if it came back with an older version, it could not read the data.
+        let reads = |node| self.host.liveness.announced(node).is_some_and(|peer| peer.level.includes(format.level()));
+        let old = self.host.members.nodes().into_iter().find(|node| *node != self.identity.node && !reads(*node))?;
+        Some(format!("node {old} ({})", self.host.members.name(old)))
     }
 
     /// Raises the format of the data directory once the cluster has switched. What fails is tried again by the next call.
@@ -57,13 +125,34 @@ impl Inner {
         if !matches!(raised, Ok(Ok(()))) {
             return;
         }
-        if format.has(Capability::TargetSets) {
-            self.host.router.is_format_marked.store(true, Ordering::Relaxed);
+        if format.includes(DataFormat::PREVIOUS) {
+            self.host.health.awaits_format.store(false, Ordering::Relaxed);
         }
         let mut marked = self.marked_format.lock();
         if !marked.includes(format) {
             *marked = format;
             tracing::info!(format = format.number(), "the data directory has a format that older versions cannot open");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::upgrade::tests::cluster, *};
+
+    #[test]
+    fn an_old_format_ends_when_all_are_up_or_a_majority_is_upgraded_unless_it_is_held() {
+        let (voters, last) = ([1, 2, 3].map(NodeId), DataFormat::PREVIOUS.level());
+        for (levels, is_third_up, is_due) in [
+            ([Level::OWN, last, last], true, true),
+            ([Level::OWN, last, last], false, false),
+            ([Level::OWN, Level::OWN, last], false, true),
+        ] {
+            let mut status = cluster(DataFormat::V4, levels);
+            status.members[2].is_up = is_third_up;
+            assert_eq!(status.obstacle_to_serving(&voters).is_none(), is_due, "{status:?}");
+            status.members[2].holds_upgrade = true;
+            assert!(status.obstacle_to_serving(&voters).unwrap().starts_with("node n3 holds it"));
         }
     }
 }

@@ -35,7 +35,6 @@ impl Groups for Replication {
         fn read_stream(group: GroupId, queue: QueueId, start: StreamStart) -> BoxFuture<StreamPage>;
         fn read_stream_or_gap(group: GroupId, queue: QueueId, start: StreamStart) -> BoxFuture<StreamPage>;
         fn read_stream_batches(group: GroupId, queue: QueueId, start: StreamStart) -> BoxFuture<StreamBatches>;
-        fn ask_stream(group: GroupId, queue: QueueId, question: queue::StreamQuestion) -> BoxFuture<queue::StreamFacts>;
         fn query_stream(group: GroupId, stream: QueueId, query: stream::Query) -> BoxFuture<stream::Answer>;
         fn local_stream_state(group: GroupId, stream: QueueId) -> Option<stream::StreamState>;
         fn stored_entries(group: GroupId, from: u64) -> BoxFuture<Result<StoredEntries, String>>;

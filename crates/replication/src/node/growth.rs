@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, io, sync::Arc};
 
-use capabilities::Capability;
 use metadata::{ClusterCommand, GROUPS_MAX, MoveCommand, Replicas};
 use replication_core::{api::Groups, blocking};
 use tokio::sync::oneshot;
@@ -32,7 +31,7 @@ impl Replication {
     /// When there are more already, `count` is too high, the cluster is not upgraded yet, or no majority answers.
     pub async fn grow_groups(&self, count: usize, replicas: Replicas) -> Result<String, ClusterError> {
         let (inner, size) = (&self.0, replicas.count());
-        inner.prepare_growth().await?;
+        inner.record().await?;
         let cluster = inner.host.members.cluster();
         let before = cluster.groups_of(replicas).count();
         let room = usize::try_from(GROUPS_MAX.saturating_sub(cluster.shard_count())).unwrap_or(0);
@@ -68,7 +67,7 @@ impl Replication {
     /// When the queue is not replicated, its policy demands another size, there is no such group, the cluster is not upgraded
     /// yet, or no majority answers.
     pub async fn move_queue(&self, queue: QueueId, target: MoveTarget) -> Result<(), ClusterError> {
-        self.0.prepare_growth().await?;
+        self.0.record().await?;
         let command = match target {
             MoveTarget::Group(to) => MoveCommand::Request { queue, to },
             MoveTarget::Stay => MoveCommand::Cancel(queue),
@@ -96,10 +95,5 @@ impl Inner {
         let (sender, written) = oneshot::channel();
         self.host.store.barrier(Box::new(move |result| drop(sender.send(result))));
         written.await.unwrap_or(Err(storage::Error::Closed)).map(|()| None).map_err(io::Error::other)
-    }
-
-    async fn prepare_growth(&self) -> Result<(), ClusterError> {
-        self.host.require(Capability::QueueMoves)?;
-        self.record().await
     }
 }

@@ -4,7 +4,7 @@ use std::{io, net::SocketAddr, sync::Arc};
 
 use replication_core::{
     clock::Clock,
-    config::{Config, Hints, Hold},
+    config::{Config, Hints},
     peers::{self, Node, Service},
     queues::chores::first_session_serial,
 };
@@ -56,7 +56,6 @@ pub enum StartError {
 pub struct Joined {
     pub(super) config: Config,
     pub(super) zone: ShortStr,
-    pub(super) hold: Hold,
     pub(super) identity: Identity,
     pub(super) boot: u64,
     pub(super) store: Arc<dyn LogStore>,
@@ -91,23 +90,6 @@ impl Joined {
         missing: &(dyn Fn(&[String]) + Send + Sync),
     ) -> Result<Self, StartError> {
         Self::join_hinted(Hints::default(), config, listen, store, shutdown, missing).await
-    }
-
-    /// Joins as [`Joined::join_telling`] does. If `founded` is not empty, it is the id of a cluster that was founded
-    /// before: a node without data then waits until it finds a member, and never founds a cluster.
-    ///
-    /// # Errors
-    /// As [`Joined::join`].
-    #[deprecated(note = "use `join_hinted`")]
-    pub async fn join_knowing(
-        founded: &str,
-        config: Config,
-        listen: SocketAddr,
-        store: Arc<dyn LogStore>,
-        shutdown: Shutdown,
-        missing: &(dyn Fn(&[String]) + Send + Sync),
-    ) -> Result<Self, StartError> {
-        Self::join_hinted(Hints::default().founded(founded), config, listen, store, shutdown, missing).await
     }
 
     /// Joins as [`Joined::join_telling`] does, with more that the node is told.
@@ -152,7 +134,7 @@ impl Joined {
             secrets.set_member();
         }
         let boot = next_boot(&store, &config.environment.clock).map_err(FoundingError::from)?;
-        Ok(Joined { config, zone: hints.zone, hold: hints.hold, identity, boot, store, peer_service, shutdown })
+        Ok(Joined { config, zone: hints.zone, identity, boot, store, peer_service, shutdown })
     }
 
     /// Returns this node's place in its cluster.

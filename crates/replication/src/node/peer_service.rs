@@ -12,11 +12,11 @@ use proto::generated::peer::{
     Alarms, BodiesReply, Counts, FoundReply, FoundRequest, Health, Hello, JoinReply, JoinRequest, Message,
     ReplaceableReply, ReplaceableRequest,
 };
+use proto::requests::PeerRequest;
 use replication_core::{
     api::{AskError, BoxFuture},
     blocking,
     peers::announcement::Announcement,
-    peers::ask::Question,
     peers::{Local, Node, PortBox, history::History},
     queues::repair::supply,
 };
@@ -79,7 +79,7 @@ impl Node for PeerService {
         }
     }
 
-    fn ask(&self, from: NodeId, question: Question) -> BoxFuture<Result<Bytes, AskError>> {
+    fn ask(&self, from: NodeId, question: PeerRequest) -> BoxFuture<Result<Bytes, AskError>> {
         match self.inner.get() {
             Some(inner) => Arc::clone(&inner.host.asking).answering(from, question),
             None => Box::pin(async { Err(AskError::Refused("it is starting".to_owned())) }),

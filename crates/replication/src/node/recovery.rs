@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use capabilities::Capability;
+use capabilities::DataFormat;
 use futures_util::future::join_all;
 use metadata::{ClusterCommand, Command, GroupRestart, MemberState, Recovery, Reply, Restart, term_of_round};
 use proto::generated::peer::RecoveryRequest;
@@ -165,7 +165,7 @@ impl Recoverer {
         }
 
         // The answer also shows that this node has the current placements.
-        self.host.meta.propose(&Command::adopt(Capability::ForcedRecovery.format())).await?;
+        self.host.meta.propose(&Command::adopt(DataFormat::PREVIOUS)).await?;
         if let Some(record) = self.host.members.record_command() {
             self.host.meta.propose(&Command::Cluster(record)).await?;
         }

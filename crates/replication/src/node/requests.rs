@@ -8,11 +8,8 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message as _;
-use proto::requests::{PeerRequest, released};
-use replication_core::{
-    api::{AskError, BoxFuture, PeerAsk, RequestHandlers},
-    peers::ask::{Dispatch, Question},
-};
+use proto::requests::PeerRequest;
+use replication_core::api::{AskError, BoxFuture, PeerAsk, RequestHandlers};
 use types::{GroupId, NodeId};
 
 use super::{Inner, Replication, backup, disks, recovery};
@@ -20,37 +17,14 @@ use super::{Inner, Replication, backup, disks, recovery};
 struct Dispatcher {
     inner: Weak<Inner>,
     handlers: RequestHandlers,
-    /// Gets the questions that nothing else answers.
-    fallback: Dispatch,
 }
 
 impl Replication {
     /// Begins to answer the requests of other nodes. Until then they are refused, because the node is starting. A second call
     /// changes nothing.
     pub fn serve_requests(&self, handlers: RequestHandlers) {
-        self.dispatch(
-            handlers,
-            Box::new(|from, _| {
-                tracing::warn!(peer = %from, "cannot answer a request from another node, its version may be newer");
-                Box::pin(ready(Bytes::new()))
-            }),
-        );
-    }
-
-    /// Does as [`Replication::serve_requests`], and passes all requests that are not about Raft to `answers`.
-    #[deprecated(note = "use `serve_requests`")]
-    #[expect(deprecated, reason = "the trait is as old")]
-    pub fn answer_with(&self, answers: Arc<dyn crate::PeerAnswer>) {
-        let fallback = move |from, question| match question {
-            Question::Typed(request) => answers.answer(from, released::encode(&request)),
-            Question::Released(question) => answers.answer(from, question),
-        };
-        self.dispatch(RequestHandlers::default(), Box::new(fallback));
-    }
-
-    fn dispatch(&self, handlers: RequestHandlers, fallback: Dispatch) {
-        let dispatcher = Dispatcher { inner: Arc::downgrade(&self.0), handlers, fallback };
-        self.0.host.asking.dispatch_with(Box::new(move |from, question| dispatcher.answer(from, question)));
+        let dispatcher = Dispatcher { inner: Arc::downgrade(&self.0), handlers };
+        self.0.host.asking.dispatch_with(Box::new(move |from, request| dispatcher.answer(from, request)));
     }
 }
 
@@ -63,26 +37,14 @@ impl PeerAsk for Replication {
         let asking = Arc::clone(&self.0.host.asking);
         Box::pin(async move { asking.request(node, request, limit).await })
     }
-
-    fn ask(&self, node: NodeId, question: Bytes, limit: Duration) -> BoxFuture<Result<Bytes, AskError>> {
-        let asking = Arc::clone(&self.0.host.asking);
-        Box::pin(async move { asking.ask(node, Question::Released(question), limit).await })
-    }
 }
 
 impl Dispatcher {
-    fn answer(&self, from: NodeId, question: Question) -> BoxFuture<Bytes> {
-        let answer = match &question {
-            Question::Typed(request) => self.handle(request.clone()),
-            Question::Released(question) => self.handle_released(question),
-        };
-        answer.unwrap_or_else(|| (self.fallback)(from, question))
-    }
-
-    fn handle_released(&self, question: &[u8]) -> Option<BoxFuture<Bytes>> {
-        let request = released::decode(question)?;
-        let answer = self.handle(request.clone())?;
-        Some(Box::pin(async move { released::encode_answer(&request, answer.await) }))
+    fn answer(&self, from: NodeId, request: PeerRequest) -> BoxFuture<Bytes> {
+        self.handle(request).unwrap_or_else(|| {
+            tracing::warn!(peer = %from, "cannot answer a request from another node, its version may be newer");
+            Box::pin(ready(Bytes::new()))
+        })
     }
 
     /// Returns `None` for a request that has no handler, or is of a later version.

@@ -8,7 +8,6 @@ use std::{
     time::Duration,
 };
 
-use capabilities::Capability;
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use queue::{
     Command, Decision, Finish, PreparedTransaction, Refusal, Reply, TransactionHeader, TransactionId, TransactionStep,
@@ -113,12 +112,11 @@ impl Resolver {
     /// What a group does not answer is found again in a later round.
     async fn end_transaction(&self, key: JobKey, job: Job) -> JobKey {
         let (group, id) = key;
-        let is_ordered = self.host.meta.read().has(Capability::OrderedCommits);
         match job {
             Job::Resolve(PreparedTransaction { header, queues, messages, .. }) => {
                 let Some(is_commit) = self.has_committed(&header).await else { return key };
                 // Only the decision knows all outputs, so its group releases the inputs, unless a recovery may have lost it.
-                let keeps_locks = is_commit && is_ordered && !self.has_recovered_since(&header);
+                let keeps_locks = is_commit && !self.has_recovered_since(&header);
                 if keeps_locks && messages == 0 {
                     return key;
                 }
@@ -129,7 +127,7 @@ impl Resolver {
                 }
             }
             Job::CarryOut(decision) => {
-                let has_published = !is_ordered || self.carry_out(&decision, true).await;
+                let has_published = self.carry_out(&decision, true).await;
                 if has_published && self.carry_out(&decision, false).await {
                     self.ask_step(group, TransactionStep::Forget(id)).await;
                 }

@@ -1,6 +1,10 @@
 //! The second half of starting a node: it opens its groups, then its links to other nodes.
 
-use std::{collections::BTreeSet, io, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    io,
+    sync::{Arc, atomic::Ordering},
+};
 
 use parking_lot::Mutex;
 use replication_core::{
@@ -68,6 +72,10 @@ impl Replication {
         let context = inner.host.start(&clients, &joined.shutdown);
         inner.start_health(&context.shutdown);
         let begun = with_store(&context, |store| store.read_node_value(BEGUN)).await?.is_some();
+        let is_founder = !inner.identity.founded.placements.is_empty();
+        // The groups of a new cluster have no entry that an older format would have to read.
+        let is_founding = is_founder && !begun;
+        inner.host.health.awaits_format.store(!inner.is_served() && !is_founding, Ordering::Relaxed);
         let founding = |group: GroupId| {
             let placement = inner.identity.founded.placements.get(&group).filter(|_| !begun);
             placement.map(|placement| placement.voters.clone())
@@ -90,7 +98,6 @@ impl Replication {
         if !begun {
             with_store(&context, |store| store.write_node_value(BEGUN, bytes::Bytes::from_static(b"1"))).await?;
         }
-        let is_founder = !inner.identity.founded.placements.is_empty();
         if is_founder && !(begun && inner.host.meta.read().is_bootstrapped()) {
             inner.host.liveness.set_founding();
         }
@@ -141,7 +148,6 @@ impl Inner {
                 cluster_id: identity.cluster_id.clone(),
                 node,
                 boot: joined.boot,
-                hold: joined.hold,
                 secrets: joined.config.environment.network.secrets(),
             },
             addresses: addresses.collect(),
@@ -160,7 +166,7 @@ impl Inner {
             backups: backup::Tasks::default(),
             recovery: Arc::new(Recoverer::new(Arc::clone(&host))),
             disks: Arc::new(DiskService { host: Arc::clone(&host), scrubber }),
-            marked_format: Mutex::default(),
+            marked_format: Mutex::new(joined.store.format()),
             has_caught_up: false.into(),
             metadata_lease: super::metadata_lease::MetadataLease::default(),
             identity,
@@ -188,6 +194,7 @@ impl Inner {
 
     /// Starts the tasks that follow the progress of this node's replicas, of its peers', and of moves.
     fn start_watches(self: &Arc<Self>, shutdown: &Shutdown) {
+        spawn_until(shutdown, "first served format", Replication(Arc::clone(self)).reach_served_format());
         spawn_until(shutdown, "scrubber", Arc::clone(&self.disks.scrubber).run());
         spawn_until(shutdown, "resolver", Resolver { host: Arc::clone(&self.host) }.run());
         spawn_until(shutdown, "mover of queues", Mover { host: Arc::clone(&self.host) }.run());

@@ -1,12 +1,11 @@
 //! Holds, reports and finishes the upgrade of a cluster (ADR 0012).
 //!
-//! Once all members read a newer data format, any of them switches the cluster to it, unless the upgrade is held: by the
-//! metadata, or by the [settings](Hold) that the members announce.
+//! Once all members read a newer data format, any of them switches the cluster to it, unless the upgrade is held.
 
 use capabilities::{Capability, DataFormat, Level};
-use metadata::{ClusterCommand, Command};
+use metadata::ClusterCommand;
 use proto::generated::peer::HeldSecrets;
-use replication_core::{config::Hold, peers::announcement::Announcement};
+use replication_core::peers::announcement::Announcement;
 use types::NodeId;
 
 use super::{ClusterError, Replication, admin::until};
@@ -33,10 +32,10 @@ pub struct MemberVersion {
     pub is_up: bool,
     /// Its feature level; `None` if this node has not heard from it since its own start.
     pub level: Option<Level>,
-    /// Its version; the releases up to 0.4.0 announce none.
+    /// Its version, under the same condition.
     pub release: Option<String>,
-    /// The hold in its settings; the releases up to 0.4.0 announce none.
-    pub hold: Hold,
+    /// Set for a node of 0.5.0 with `cluster.hold_upgrade`.
+    pub holds_upgrade: bool,
     secrets: HeldSecrets,
 }
 
@@ -58,9 +57,7 @@ impl MemberVersion {
 impl UpgradeStatus {
     /// Returns whether the cluster keeps its data format until an operator finishes the upgrade.
     pub fn is_held(&self) -> bool {
-        self.has_stored_hold
-            || self.members.iter().any(|member| member.hold == Hold::Cluster)
-            || self.members.iter().all(|member| member.hold != Hold::None)
+        self.has_stored_hold || self.members.iter().any(|member| member.holds_upgrade)
     }
 
     /// Returns whether the cluster has the newest format that any member is known to read, and no member is older.
@@ -82,10 +79,7 @@ impl UpgradeStatus {
             return Some(format!("node {} runs an older version: upgrade it first", member.name));
         }
         if let Some(down) = self.members.iter().find(|member| !member.is_up) {
-            let name = &down.name;
-            return Some(format!(
-                "node {name} is down: start it first, or remove it, which ends a hold by its settings"
-            ));
+            return Some(format!("node {} is down: start it first, or remove it", down.name));
         }
         let (closing, other) = self.without_common_secret()?;
         Some(format!(
@@ -142,15 +136,13 @@ impl UpgradeStatus {
         levels.fold(Level::default(), |highest, level| if highest.includes(level) { highest } else { level })
     }
 
-    /// Returns the newest format to which a command can switch the cluster now. A member that is down prevents that
+    /// Returns the latest format, if a command can switch the cluster to it now. A member that is down prevents that
     /// whatever it has announced, since it may be on its way to an older version.
     fn next_format(&self) -> Option<DataFormat> {
-        let is_read_by_all = |format: &DataFormat| {
-            let reads = |level: Level| level.includes(format.level());
-            self.members.iter().all(|member| member.is_up && member.level.is_some_and(reads))
-        };
-        let newest = DataFormat::flags().map(|(format, ..)| format).rfind(is_read_by_all)?;
-        (!self.format.includes(newest) && !self.would_split(newest)).then_some(newest)
+        let is_upgraded =
+            |member: &MemberVersion| member.is_up && member.level.is_some_and(|level| level.includes(Level::OWN));
+        let latest = DataFormat::LATEST;
+        (self.format != latest && self.members.iter().all(is_upgraded) && !self.would_split(latest)).then_some(latest)
     }
 }
 
@@ -168,9 +160,9 @@ impl Replication {
                 inner.host.liveness.announced(node)
             };
             let level = announced.as_ref().map(|announced| announced.level);
-            let Announcement { release, hold, secrets, .. } = announced.unwrap_or_default();
+            let Announcement { release, holds_upgrade, secrets, .. } = announced.unwrap_or_default();
             let release = (!release.is_empty()).then(|| release.to_string_lossy());
-            MemberVersion { node, name: inner.host.members.name(node), is_up, level, release, hold, secrets }
+            MemberVersion { node, name: inner.host.members.name(node), is_up, level, release, holds_upgrade, secrets }
         };
         let members = inner.host.members.nodes().into_iter().map(version).collect();
         let metadata = inner.host.meta.read();
@@ -180,9 +172,6 @@ impl Replication {
     /// Switches the cluster to the newest data format that all members read, unless the upgrade is held. Returns whether
     /// this node has nothing more to do while it runs.
     pub async fn advance_upgrade(&self) -> bool {
-        if self.0.host.peers.local().hold != Hold::None {
-            return true;
-        }
         let status = self.upgrade_status();
         if !status.is_held()
             && let Some(format) = status.next_format()
@@ -192,16 +181,13 @@ impl Replication {
         self.0.host.meta.read().data_format() == DataFormat::LATEST
     }
 
-    /// Keeps the cluster at its data format until [`Replication::finish_upgrade`], whatever the settings of its members say.
+    /// Keeps the cluster at its data format until [`Replication::finish_upgrade`].
     ///
     /// # Errors
-    /// When the cluster's format cannot store a hold, a member cannot read that format, or no majority answers.
+    /// When this node does not serve in the cluster's format, a member cannot read it, or no majority answers.
     pub async fn hold_upgrade(&self) -> Result<(), ClusterError> {
-        if !self.0.host.meta.read().has(Capability::StoredHold) {
-            let format = self.0.host.meta.read().data_format();
-            return Err(ClusterError::Refused(format!(
-                "data format {format} cannot store a hold: start an upgraded node with QUORATE_CLUSTER_HOLD_UPGRADE=true instead"
-            )));
+        if let Some(why) = self.unserved_format() {
+            return Err(ClusterError::Refused(why));
         }
         let status = self.upgrade_status();
         if let Some(obstacle) = status.member_below_format().and_then(|_| status.obstacle()) {
@@ -210,11 +196,15 @@ impl Replication {
         self.0.change(ClusterCommand::HoldUpgrade(true)).await.map(drop)
     }
 
-    /// Releases the stored hold, and switches the cluster to the latest data format whatever the settings of its members say.
+    /// Releases the stored hold, and switches the cluster to the latest data format. One with a format in which this node does
+    /// not serve is only switched to the previous one, whatever the settings of its members say.
     ///
     /// # Errors
     /// When a switch is due and a member is down or runs an older version, or when no majority answers.
     pub async fn finish_upgrade(&self) -> Result<(), ClusterError> {
+        if !self.0.is_served() {
+            return self.switch(DataFormat::PREVIOUS).await;
+        }
         // The nodes agree on a secret only after the last one is upgraded.
         until(|| {
             let status = self.upgrade_status();
@@ -226,33 +216,34 @@ impl Replication {
             return Err(ClusterError::Refused(obstacle));
         }
         // Also if this node knows of no hold: its metadata may lag.
-        if status.format.has(Capability::StoredHold) {
-            self.0.change(ClusterCommand::HoldUpgrade(false)).await?;
+        self.0.change(ClusterCommand::HoldUpgrade(false)).await?;
+        match status.next_format() {
+            Some(format) => self.switch(format).await,
+            None => Ok(()),
         }
-        if let Some(format) = status.next_format()
-            && let Command::Cluster(switch) = Command::adopt(format)
-        {
-            self.0.change(switch).await?;
-            self.0.mark_data_format().await;
-        }
+    }
+
+    async fn switch(&self, format: DataFormat) -> Result<(), ClusterError> {
+        self.0.change(ClusterCommand::UseFeatureLevel { level: format.level().number() }).await?;
+        self.0.mark_data_format().await;
         Ok(())
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    const LAST: Level = DataFormat::V4.level();
+    const LAST: Level = DataFormat::PREVIOUS.level();
 
-    fn cluster(format: DataFormat, members: [(Level, Hold); 3]) -> UpgradeStatus {
-        let member = |(number, (level, hold))| MemberVersion {
+    pub(in crate::node) fn cluster(format: DataFormat, members: [Level; 3]) -> UpgradeStatus {
+        let member = |(number, level)| MemberVersion {
             node: NodeId(number),
             name: format!("n{number}"),
             is_up: true,
             level: Some(level),
             release: None,
-            hold,
+            holds_upgrade: false,
             secrets: HeldSecrets::default(),
         };
         UpgradeStatus { format, has_stored_hold: false, members: (1..).zip(members).map(member).collect() }
@@ -260,26 +251,22 @@ mod tests {
 
     #[test]
     fn the_oldest_member_decides_the_next_format() {
-        let mixed = [(Level::OWN, Hold::None), (LAST, Hold::None), (Level::OWN, Hold::None)];
-        assert_eq!(cluster(DataFormat::V3, mixed).next_format(), Some(DataFormat::V4));
-        let waiting = cluster(DataFormat::V4, mixed);
+        let mixed = [Level::OWN, LAST, Level::OWN];
+        let waiting = cluster(DataFormat::V5, mixed);
         assert_eq!(waiting.next_format(), None);
         assert_eq!(waiting.obstacle().unwrap(), "node n2 runs an older version: upgrade it first");
 
-        let upgraded = cluster(DataFormat::V1, [(Level::OWN, Hold::None); 3]);
+        let upgraded = cluster(DataFormat::V5, [Level::OWN; 3]);
         assert_eq!((upgraded.next_format(), upgraded.obstacle()), (Some(DataFormat::LATEST), None));
     }
 
     #[test]
     fn a_member_that_is_down_delays_a_switch_but_no_finished_upgrade() {
         for level in [None, Some(Level::OWN)] {
-            let mut status = cluster(DataFormat::V4, [(Level::OWN, Hold::None); 3]);
+            let mut status = cluster(DataFormat::V5, [Level::OWN; 3]);
             status.members[2] = MemberVersion { is_up: false, level, ..status.members[2].clone() };
             assert_eq!(status.next_format(), None);
-            assert_eq!(
-                status.obstacle().unwrap(),
-                "node n3 is down: start it first, or remove it, which ends a hold by its settings"
-            );
+            assert_eq!(status.obstacle().unwrap(), "node n3 is down: start it first, or remove it");
             status.format = DataFormat::LATEST;
             assert!(status.is_complete() && status.obstacle().is_none());
         }
@@ -287,7 +274,7 @@ mod tests {
 
     #[test]
     fn an_upgrade_is_not_finished_while_a_member_cannot_read_the_format() {
-        let status = cluster(DataFormat::V5, [(Level::OWN, Hold::None), (LAST, Hold::None), (Level::OWN, Hold::None)]);
+        let status = cluster(DataFormat::LATEST, [Level::OWN, LAST, Level::OWN]);
         assert!(!status.is_complete() && !status.is_switch_due());
         assert_eq!(status.obstacle().unwrap(), "node n2 cannot read the cluster's data format: upgrade it now");
     }
@@ -295,7 +282,7 @@ mod tests {
     #[test]
     fn a_member_of_a_later_version_begins_the_next_upgrade() {
         let next = Level::new(Level::OWN.number() + 1);
-        let status = cluster(DataFormat::LATEST, [(Level::OWN, Hold::None), (next, Hold::None), (next, Hold::None)]);
+        let status = cluster(DataFormat::LATEST, [Level::OWN, next, next]);
         assert!(!status.is_complete() && status.next_format().is_none());
         assert_eq!(status.obstacle().unwrap(), "node n1 runs an older version: upgrade it first");
     }
@@ -303,7 +290,7 @@ mod tests {
     #[test]
     fn the_switch_waits_until_no_member_would_be_shut_out() {
         let with = |fingerprints: [&[u64]; 3]| {
-            let mut status = cluster(DataFormat::V5, [(Level::OWN, Hold::None); 3]);
+            let mut status = cluster(DataFormat::V5, [Level::OWN; 3]);
             for (member, fingerprints) in status.members.iter_mut().zip(fingerprints) {
                 member.secrets =
                     HeldSecrets { fingerprints: fingerprints.to_vec(), closes_at_switch: true, is_negotiable: true };
@@ -323,17 +310,5 @@ mod tests {
         agreed.members[2].secrets = HeldSecrets::default();
         assert_eq!((steps(&agreed), agreed.next_format()), ([None; 3], None));
         assert!(agreed.obstacle().unwrap().starts_with("nodes n1 and n3 have no cluster secret in common"));
-    }
-
-    #[test]
-    fn one_member_holds_the_cluster_unless_its_hold_is_only_its_own() {
-        let is_held = |holds: [Hold; 3]| cluster(DataFormat::V4, holds.map(|hold| (Level::OWN, hold))).is_held();
-        assert!(!is_held([Hold::None; 3]));
-        assert!(is_held([Hold::None, Hold::Cluster, Hold::None]));
-        assert!(!is_held([Hold::Node, Hold::Node, Hold::None]));
-        assert!(is_held([Hold::Node; 3]));
-        assert!(
-            UpgradeStatus { has_stored_hold: true, ..cluster(DataFormat::V5, [(Level::OWN, Hold::None); 3]) }.is_held()
-        );
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use capabilities::Capability;
 use metadata::ClusterCommand;
 use types::{NodeId, ShortStr};
 
@@ -19,7 +18,7 @@ impl Inner {
     /// Tells the cluster this node's zone when it knows another one.
     pub(super) async fn say_zone(&self) {
         let node = self.identity.node;
-        if self.is_behind() || self.host.members.is_gone(node) {
+        if !self.is_served() || self.is_behind() || self.host.members.is_gone(node) {
             return;
         }
         let known = self.host.meta.read().zones().of(node).cloned().unwrap_or_default();
@@ -28,23 +27,14 @@ impl Inner {
         }
     }
 
-    /// Writes down the zone of a member. Until all members understand that, nothing happens; the member tells it again.
+    /// Writes down the zone of a member. If that fails, the member tells it again.
     pub(super) async fn set_zone(&self, node: NodeId, zone: ShortStr) {
-        if !self.all_understand(Capability::Zones) || self.record().await.is_err() {
+        if self.record().await.is_err() {
             return;
         }
         let name = self.host.members.name(node);
         if self.change(ClusterCommand::SetZone { node, zone: zone.clone() }).await.is_ok() {
             tracing::info!(node = name, zone = zone.to_string_lossy(), "recorded the zone of a node");
         }
-    }
-
-    /// Returns whether all members have reported a level with this capability. Those that have been silent for so long
-    /// that another disk may take their place are not waited for.
-    fn all_understand(&self, what: Capability) -> bool {
-        let others = self.host.members.nodes().into_iter().filter(|node| *node != self.identity.node);
-        let patience = self.host.config.timers.replace_after;
-        let mut others = others.filter(|node| self.host.liveness.silent_for(*node) < patience);
-        others.all(|node| self.host.liveness.understands(node, what))
     }
 }

@@ -132,11 +132,6 @@ impl Cluster {
         self.zones[at] = zone;
     }
 
-    /// Three founders that have not switched from the first data format.
-    pub(crate) fn in_format_1() -> Self {
-        Self::boot_founders(3, Vec::new(), Checkpoints::default(), Disk::memory)
-    }
-
     /// Founds a cluster and switches it to the latest data format, as a server does before it takes clients.
     fn found(founding: usize, zones: Vec<&'static str>, checkpoints: Checkpoints, disk: impl Fn() -> Disk) -> Self {
         let cluster = Self::boot_founders(founding, zones, checkpoints, disk);

@@ -4,7 +4,7 @@ use queue::{Command, ConsumerOptions};
 use types::{ConsumerKey, GroupId, SeqRange};
 
 use crate::{
-    cluster::{Cluster, Node, QUEUE, TIMERS},
+    cluster::{Cluster, Node, QUEUE},
     recorder::until,
 };
 
@@ -121,20 +121,4 @@ fn a_new_leader_repeats_the_notice_of_a_consumer_timeout() {
     let consumer = time_out(cluster.node(consuming), group);
     cluster.kill(leader);
     await_notices(cluster.node(consuming), consumer, 2);
-}
-
-/// The restart brings the link up again, and empties the recorder. From data format 4 on it also ends the notice, with its session.
-#[test]
-fn the_cached_notice_of_a_consumer_timeout_is_repeated_when_the_link_is_back() {
-    for is_replicated in [true, false] {
-        let mut cluster = Cluster::in_format_1();
-        cluster.settle();
-        let leader = cluster.leader(GroupId(1));
-        let group = if is_replicated { GroupId(1) } else { GroupId::local(cluster.node(leader).id) };
-        let consuming = (leader + 1) % 3;
-        let consumer = time_out(cluster.node(consuming), group);
-        cluster.kill(consuming);
-        cluster.revive(consuming, TIMERS);
-        await_notices(cluster.node(consuming), consumer, 1);
-    }
 }

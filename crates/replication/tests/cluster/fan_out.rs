@@ -1,8 +1,7 @@
 //! Messages to many queues: target sets come with data format 3.
 
-use capabilities::{Capability, DataFormat};
 use queue::{Command, Enqueue, EnqueueOptions, EnqueueRun, QueueConfig};
-use replication::{Groups, Metadata};
+use replication::Groups;
 use types::{BlobBuilder, GroupId, QueueId, RecordParts};
 
 use crate::{
@@ -29,31 +28,20 @@ fn publish(node: &Node, number: usize) {
 }
 
 #[test]
-fn target_sets_come_with_format_3_and_take_less_of_the_log() {
-    let cluster = Cluster::in_format_1();
+fn target_sets_take_less_of_the_log() {
+    let cluster = Cluster::in_memory();
     cluster.settle();
     let leader = cluster.leader(GROUP);
     let node = cluster.node((leader + 1) % 3);
     let create = |id| Command::CreateQueue { queue: QueueId(id), config: QueueConfig::default() };
     node.submit(GROUP, node.session(1), 0, (1..=QUEUES).map(create).collect());
     node.recorder.answers(node.session(1), GROUP, 1);
-    assert_eq!(node.replication.read().data_format(), DataFormat::V1);
 
-    let mut chunks = 1;
-    publish(node, chunks);
+    publish(node, 1);
     let last_head_bytes =
         || cluster.on_disk_of(leader, GROUP).last.map_or(0, |entry| u64::try_from(entry.head.len()).unwrap());
-    until("the first chunk is written with a run for each message and queue", || last_head_bytes() > 30 * QUEUES);
-    node.propose(metadata::Command::adopt(DataFormat::V3));
-    until("all nodes know the level", || {
-        cluster.nodes().all(|node| node.replication.read().has(Capability::StreamMachine))
-    });
-    until("chunks are written with target sets", || {
-        chunks += 1;
-        publish(node, chunks);
-        (QUEUES..2 * QUEUES).contains(&last_head_bytes())
-    });
-    let expected = u64::from(MESSAGES) * u64::try_from(chunks).unwrap();
+    until("the chunk is written with a target set", || (QUEUES..2 * QUEUES).contains(&last_head_bytes()));
+    let expected = u64::from(MESSAGES);
     let has_all = |node: &Node| (1..=QUEUES).all(|id| node.stats(GROUP, QueueId(id)).ready == expected);
     until("every replica has every message in every queue", || cluster.nodes().all(has_all));
 }

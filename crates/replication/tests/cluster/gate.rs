@@ -176,6 +176,14 @@ impl LogStore for Gate {
         self.store.read_node_value(name)
     }
 
+    fn format(&self) -> capabilities::DataFormat {
+        self.store.format()
+    }
+
+    fn raise_format(&self, format: capabilities::DataFormat) -> Result<(), Error> {
+        self.store.raise_format(format)
+    }
+
     fn write_node_value(&self, name: &str, value: Bytes) -> Result<(), Error> {
         self.store.write_node_value(name, value)
     }

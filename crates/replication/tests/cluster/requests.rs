@@ -1,5 +1,4 @@
-//! Requests for administration between nodes, typed and through the released interface.
-#![expect(deprecated, reason = "the released interface keeps working")]
+//! Requests for administration between nodes.
 
 use std::{
     sync::Arc,
@@ -8,7 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use replication::{
-    ASK_BYTES_MAX, AskError, BoxFuture, PeerAnswer, PeerAsk, RequestHandler, RequestHandlers,
+    ASK_BYTES_MAX, AskError, BoxFuture, PeerAsk, RequestHandler, RequestHandlers,
     requests::{LinkRequest, ManagementRequest, Nothing, PeerRequest},
 };
 use types::NodeId;
@@ -18,24 +17,31 @@ use crate::{
     recorder::{DEADLINE, until},
 };
 
-/// Says who answers whom what; but too much when it is asked for much, and nothing when it is asked to be silent.
+/// Says who answers how large a question; but too much when it is asked for much, and nothing when it is asked to be silent.
 struct Echo(NodeId);
 
-impl PeerAnswer for Echo {
-    fn answer(&self, from: NodeId, question: Bytes) -> BoxFuture<Bytes> {
+impl RequestHandler<ManagementRequest> for Echo {
+    fn handle(&self, request: ManagementRequest) -> BoxFuture<Bytes> {
         let node = self.0;
+        let ManagementRequest::LoginCache(question) = request else { panic!("{request:?}") };
         Box::pin(async move {
             match &question[..] {
                 b"much" => Bytes::from(vec![0; ASK_BYTES_MAX + 1]),
                 b"silence" => std::future::pending().await,
-                _ => Bytes::from(format!("{node} to {from}: {}", question.len())),
+                _ => Bytes::from(format!("{node}: {}", question.len())),
             }
         })
     }
 }
 
+fn serve(node: &Node) {
+    let handlers = RequestHandlers { management: Some(Arc::new(Echo(node.id))), ..RequestHandlers::default() };
+    node.replication.serve_requests(handlers);
+}
+
 fn ask(node: &Node, to: NodeId, question: impl Into<Bytes>, limit: Duration) -> Result<Bytes, AskError> {
-    node.runtime().block_on(node.replication.ask(to, question.into(), limit))
+    let request = PeerRequest::from(ManagementRequest::LoginCache(question.into()));
+    node.runtime().block_on(node.replication.request(to, request, limit))
 }
 
 #[test]
@@ -46,15 +52,16 @@ fn a_node_asks_all_nodes_and_is_told_when_one_does_not_answer() {
     let early = ask(asking, other, "early", DEADLINE);
     assert!(matches!(early, Err(AskError::Refused(_))), "{early:?}");
     for node in cluster.nodes() {
-        node.replication.answer_with(Arc::new(Echo(node.id)));
+        serve(node);
     }
     let nodes = asking.replication.nodes();
     assert_eq!(nodes.len(), 3);
     for node in nodes {
-        let large = vec![7; ASK_BYTES_MAX];
-        let expected = format!("{node} to {}: {ASK_BYTES_MAX}", asking.id);
+        // The rest is for the encoding of the request.
+        let large = vec![7; ASK_BYTES_MAX - 16];
+        let expected = format!("{node}: {}", large.len());
         assert_eq!(ask(asking, node, large, DEADLINE), Ok(Bytes::from(expected)));
-        assert_eq!(ask(asking, node, vec![7; ASK_BYTES_MAX + 1], DEADLINE), Err(AskError::TooLarge));
+        assert_eq!(ask(asking, node, vec![7; ASK_BYTES_MAX], DEADLINE), Err(AskError::TooLarge));
         assert_eq!(ask(asking, node, "much", DEADLINE), Err(AskError::TooLarge));
         let start = Instant::now();
         assert_eq!(ask(asking, node, "silence", Duration::from_millis(50)), Err(AskError::Timeout));
@@ -67,43 +74,18 @@ fn a_node_asks_all_nodes_and_is_told_when_one_does_not_answer() {
     assert_eq!(ask(asking, other, "", DEADLINE), Err(AskError::Down));
     cluster.revive(1, TIMERS);
     let (asking, back) = (cluster.node(0), cluster.node(1));
-    back.replication.answer_with(Arc::new(Echo(back.id)));
+    serve(back);
     until("it is back", || asking.replication.is_live(other));
     let answer = ask(asking, other, "again", DEADLINE);
-    assert_eq!(answer, Ok(Bytes::from(format!("{other} to {}: 5", asking.id))));
-}
-
-/// Answers with the request that it got.
-struct Mirror;
-
-impl<R: std::fmt::Debug> RequestHandler<R> for Mirror {
-    fn handle(&self, request: R) -> BoxFuture<Bytes> {
-        Box::pin(std::future::ready(format!("{request:?}").into()))
-    }
+    assert_eq!(answer, Ok(Bytes::from(format!("{other}: 5"))));
 }
 
 #[test]
-fn a_request_reaches_its_handler_in_either_encoding() {
+fn a_request_without_a_handler_gets_an_empty_answer() {
     let cluster = Cluster::in_memory();
     cluster.settle();
-    let (asking, typed, released) = (cluster.node(0), cluster.node(1), cluster.node(2));
-    typed
-        .replication
-        .serve_requests(RequestHandlers { management: Some(Arc::new(Mirror)), ..RequestHandlers::default() });
-    released.replication.answer_with(Arc::new(Echo(released.id)));
-    let request = |to: &Node, request: PeerRequest| {
-        asking.runtime().block_on(asking.replication.request(to.id, request, DEADLINE))
-    };
-    let definitions = || PeerRequest::from(ManagementRequest::Definitions(Nothing {}));
-
-    assert_eq!(request(typed, definitions()).unwrap(), "Definitions(Nothing)");
-    assert_eq!(ask(asking, typed.id, r#""definitions""#, DEADLINE).unwrap(), "Definitions(Nothing)");
-    assert_eq!(request(typed, LinkRequest::List(Nothing {}).into()).unwrap(), "", "it has no handler for links");
-    assert_eq!(ask(asking, typed.id, "unknown", DEADLINE).unwrap(), "");
-    let large = ManagementRequest::LoginCache(vec![0; ASK_BYTES_MAX].into());
-    assert_eq!(request(typed, large.into()), Err(AskError::TooLarge));
-
-    assert_eq!(request(released, definitions()).unwrap(), format!("{} to {}: 13", released.id, asking.id));
-    let text = ask(asking, released.id, "which voters have caught up", DEADLINE).unwrap();
-    assert!(text.starts_with(b"caught up"), "{text:?}");
+    let (asking, other) = (cluster.node(0), cluster.node(1));
+    serve(other);
+    let request = asking.replication.request(other.id, LinkRequest::List(Nothing {}).into(), DEADLINE);
+    assert_eq!(asking.runtime().block_on(request).unwrap(), "");
 }

@@ -1,7 +1,6 @@
 //! Streams: the switch to data format 3, and queries through a node that does not lead.
 
 use bytes::Bytes;
-use capabilities::DataFormat;
 use metadata::{ConnectionId, DeclareQueue, Home, PutVhost};
 use queue::Command;
 use replication::{Groups, Metadata, create_command};
@@ -16,8 +15,8 @@ use crate::{
 const GROUP: GroupId = GroupId(1);
 
 #[test]
-fn the_first_stream_switches_a_cluster_without_a_key_and_a_follower_learns_of_a_change_of_role() {
-    let cluster = Cluster::in_format_1();
+fn a_follower_learns_of_a_change_of_role() {
+    let cluster = Cluster::in_memory();
     cluster.settle();
     let node = cluster.node((cluster.leader(GROUP) + 1) % 3);
     let vhost = ShortStr::from_static("/");
@@ -39,7 +38,6 @@ fn the_first_stream_switches_a_cluster_without_a_key_and_a_follower_learns_of_a_
         group: GROUP,
     }));
     let metadata::Reply::Queue { queue: stream, .. } = declared else { panic!("{declared:?}") };
-    assert!(node.runtime().block_on(node.replication.adopt(DataFormat::V3)));
 
     let (session, create) = (node.session(1), create_command(&node.replication.read(), stream));
     let join = |number| {

@@ -8,7 +8,6 @@ use std::{
     },
 };
 
-use capabilities::Capability;
 use rocksdb::{
     ColumnFamily, DB, ErrorKind, Options as RocksOptions, ReadOptions, WaitForCompactOptions, WriteBatch, WriteOptions,
     statistics::Ticker,
@@ -155,10 +154,10 @@ impl Disk {
         self.db.cancel_all_background_work(false);
     }
 
-    /// Whether the folder is known to have a format with this capability, so that no version opens it that lacks it.
-    pub(crate) fn has(&self, capability: Capability) -> bool {
+    /// Whether the folder is known to have a format with this rule, so that no version opens it that lacks it.
+    pub(crate) fn has(&self, rule: crate::rules::Rule) -> bool {
         let found = self.db.get(keys::FORMAT_KEY).ok().flatten();
-        found.and_then(|found| keys::format_of(&found)).is_some_and(|format| format.has(capability))
+        found.and_then(|found| keys::format_of(&found)).is_some_and(|format| format.has(rule))
     }
 
     /// Index up to which the group's log was purged, with the log id that was given for it.

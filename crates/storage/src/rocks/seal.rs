@@ -10,7 +10,7 @@ use aws_lc_rs::{
     hmac,
 };
 use bytes::Bytes;
-use capabilities::Capability;
+use capabilities::Feature;
 use rocksdb::{BottommostLevelCompaction, CompactOptions, FlushOptions, WriteBatch};
 use types::GroupId;
 
@@ -122,8 +122,8 @@ fn rewrite(disk: &Disk, old: Option<&Seal>, new: Option<&Seal>) -> Result<(), Er
         Some(new) => batch.put(keys::SEAL_KEY, &new.record),
         None => batch.delete(keys::SEAL_KEY),
     }
-    if !disk.has(Capability::SealedStore) {
-        batch.put(keys::FORMAT_KEY, Capability::SealedStore.format().to_string());
+    if !disk.has(crate::rules::Rule::SealedStore) {
+        batch.put(keys::FORMAT_KEY, crate::rules::Rule::SealedStore.format().to_string());
     }
     batch.put(keys::UNSWEPT_KEY, []);
     disk.write(batch)?;

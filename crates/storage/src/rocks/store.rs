@@ -83,6 +83,10 @@ impl LogStore for RocksStore {
         result.recv().map_err(|_| Error::Closed)?
     }
 
+    fn format(&self) -> DataFormat {
+        *self.format.lock()
+    }
+
     fn raise_format(&self, to: DataFormat) -> Result<(), Error> {
         let mut format = self.format.lock();
         if !format.includes(to) {

@@ -1,7 +1,6 @@
 //! Assembles a RocksDB batch from operations.
 
 use bytes::Bytes;
-use capabilities::Capability;
 use rocksdb::WriteBatch;
 use types::GroupId;
 
@@ -171,7 +170,7 @@ impl<'a> Assembler<'a> {
     }
 
     fn replace_blobs(&mut self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
-        let may_pack = self.disk.has(Capability::PackedBodies);
+        let may_pack = self.disk.has(crate::rules::Rule::PackedBodies);
         for (index, blob) in blobs {
             if group.local_node().is_some() {
                 // These blobs were never appended, and their deletion has to count towards a compaction too.

@@ -188,11 +188,9 @@ fn cluster_tests(is_full: bool) -> Stage {
             .needing(Built::Packages);
     let computing = [
         last_release,
-        step("build the earlier releases", build_earlier_releases).needing(Built::RocksDb),
         step("dependencies", verify::dependencies).needing(Built::Nothing),
         step("rustdoc", verify::documentation).needing(Built::RocksDb),
         step("workflows", lints::check_workflows).needing(Built::Nothing),
-        step("Rust API", released::check_rust_api).needing(Built::Nothing),
     ];
     vec![
         clients,
@@ -223,7 +221,6 @@ fn release_tests() -> Stage {
         step("manual: shell blocks", shell_blocks),
         step("containers", |root| image::try_out(root, &shipped::debian_broker()?)).needing(Built::Packages),
         step("installers", shipped::check_installers).needing(Built::Packages),
-        step("client tests of the releases", |root| released::clients::run(root, &cargo::binary(cargo::BROKER)?)),
     ];
     let computing = [
         special_seeds(),
@@ -330,13 +327,6 @@ fn run_python(python: &mut Command, root: &Path, program: &str, args: &[&str]) -
 fn with_release(root: &Path, is_full: bool, work: impl FnOnce(PathBuf) -> Result<()>) -> Result<()> {
     let build = if is_full { Build::Optimised } else { Build::Unoptimised };
     released::broker(root, released::LAST, build)?.map_or(Ok(()), work)
-}
-
-fn build_earlier_releases(root: &Path) -> Result<()> {
-    for commit in [released::FOURTH, released::THIRD, released::SECOND, released::FIRST] {
-        released::broker(root, commit, Build::Unoptimised)?;
-    }
-    released::clients::build(root)
 }
 
 #[cfg(test)]

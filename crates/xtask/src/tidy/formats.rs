@@ -7,13 +7,14 @@ use regex::Regex;
 use super::Source;
 
 /// What may name formats: the table, the codecs of stored data, and the crates for development.
-const EXEMPT: [&str; 10] = [
+const EXEMPT: [&str; 11] = [
     "crates/capabilities/",
     "crates/archive/",
     "crates/proto/",
     "crates/metadata/src/format.rs",
     "crates/queue/src/format.rs",
     "crates/queue/src/snapshot/",
+    "crates/storage/src/rules.rs",
     "crates/packaging/",
     "crates/test-streams/",
     "crates/test-support/",
@@ -35,31 +36,23 @@ static NUMBERED: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&patterns.join("|")).expect("the patterns are right")
 });
 
-/// Checks one file. Tests and the deprecated items in files named `released.rs` may name formats.
+/// Checks one file. Tests may name formats.
 pub(super) fn check(source: &Source) -> Vec<String> {
     let path = &source.path;
     let is_product = path.starts_with("crates/") && path.contains("/src/") && !path.contains("tests");
-    if !is_product || path.ends_with("/released.rs") || EXEMPT.iter().any(|start| path.starts_with(start)) {
+    if !is_product || EXEMPT.iter().any(|start| path.starts_with(start)) {
         return Vec::new();
     }
     let code = source.text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
     let mut findings = Vec::new();
     for (number, line) in (1..).zip(code.lines()) {
         let statement = line.split("//").next().unwrap_or_default();
-        if let Some(found) = NUMBERED.find(statement).filter(|_| !is_released_name(statement)) {
+        if let Some(found) = NUMBERED.find(statement).filter(|_| !statement.contains("AdoptFormat4")) {
             findings
                 .push(format!("{path}:{number}: `{}` names a format or level: ask for a `Capability`", found.as_str()));
         }
     }
     findings
-}
-
-/// Returns whether a line has a name with a number that must stay: a stored command, the description of a flag, or a
-/// deprecated item, which the compiler keeps from being used.
-fn is_released_name(line: &str) -> bool {
-    ["AdoptFormat4", "Another name for data_format_3", "fn mark_format_4", "without_format_4", "pub use released::"]
-        .iter()
-        .any(|name| line.contains(name))
 }
 
 #[cfg(test)]

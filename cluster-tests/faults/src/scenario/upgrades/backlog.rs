@@ -20,9 +20,9 @@ const EXCHANGE: &str = "orders";
 const ROUTING_KEY: &str = "eu.books";
 const HEADER: &str = "number";
 
-/// The confirmed messages, in order: `true` for each whose sender must be known.
+/// The number of confirmed messages.
 #[derive(Debug)]
-pub(super) struct Backlog(Vec<bool>);
+pub(super) struct Backlog(u32);
 
 impl Backlog {
     pub(super) fn declare(node: SocketAddr) -> Result<Self> {
@@ -33,17 +33,17 @@ impl Backlog {
         let (queue, exchange, routing_key) = (short(QUEUE), short(EXCHANGE), short("eu.#"));
         client.call(&queue::Bind { queue, exchange, routing_key, ..queue::Bind::default() })?;
         client.close()?;
-        Ok(Backlog(Vec::new()))
+        Ok(Backlog(0))
     }
 
-    pub(super) fn publish(&mut self, node: SocketAddr, has_sender: bool) -> Result<()> {
-        let number = i64::try_from(self.0.len())?;
+    pub(super) fn publish(&mut self, node: SocketAddr) -> Result<()> {
+        let number = i64::from(self.0);
         let mut client = Client::open(node, QUEUE)?;
         client.confirm_select()?;
         let properties = BasicProperties { headers: Some(table(HEADER, FieldValue::I64(number))), ..properties() };
         client.publish_to((EXCHANGE, ROUTING_KEY), true, &properties, number.to_string().as_bytes())?;
         client.wait_for_confirm().context("a message for the backlog is not routed and confirmed")?;
-        self.0.push(has_sender);
+        self.0 += 1;
         client.close()
     }
 
@@ -51,9 +51,9 @@ impl Backlog {
     pub(super) fn check(&self, node: SocketAddr, verifier: &Verifier) -> Result<()> {
         let mut client = Client::open(node, QUEUE)?;
         let count = client.declare(QUEUE, FieldTable::default(), true)?.message_count;
-        ensure!(usize::try_from(count)? == self.0.len(), "the backlog has {count} of {} messages", self.0.len());
+        ensure!(count == self.0, "the backlog has {count} of {} messages", self.0);
         client.consume(QUEUE, 0, table("x-sender-identity", FieldValue::LongStr("signed".into())))?;
-        for (number, has_sender) in (0_i64..).zip(&self.0) {
+        for number in 0..i64::from(self.0) {
             let Some(Incoming::Content { method: Method::BasicDeliver(deliver), properties: encoded, body }) =
                 client.next(Instant::now() + ANSWER_TIME_MAX)?
             else {
@@ -65,7 +65,7 @@ impl Backlog {
                 && (header == Some(number) && body == number.to_string())
                 && BasicProperties { headers: None, ..found.clone() } == properties();
             ensure!(is_unchanged, "message {number} of the backlog has become {deliver:?} {found:?} {body:?}");
-            let verified = verifier.verify(QUEUE, &deliver, &found, &body, *has_sender);
+            let verified = verifier.verify(QUEUE, &deliver, &found, &body);
             verified.with_context(|| format!("message {number} of the backlog does not verify"))?;
         }
         client.close()

@@ -8,7 +8,7 @@ use amqp_codec::methods::{Method, basic};
 use rand::{RngExt, seq::IndexedRandom};
 use tokio::time::{Instant, sleep};
 
-use super::{pause_end, wait_for_format};
+use super::pause_end;
 use crate::{
     agents::{AGAIN, Agent},
     client::{Client, Gone},
@@ -32,7 +32,6 @@ struct Consumer {
 }
 
 pub(super) async fn run(mut agent: Agent, queue: Queue, draining_selector: Selector) {
-    wait_for_format(&agent).await;
     loop {
         let mut client = agent.connect().await;
         let mut consumer = Consumer::draw(&mut agent, draining_selector);

@@ -6,7 +6,7 @@ use amqp_codec::{BasicProperties, methods::basic};
 use rand::RngExt;
 use tokio::time::{Instant, sleep};
 
-use super::{pause_end, wait_for_format};
+use super::pause_end;
 use crate::{
     agents::{
         AGAIN, Agent,
@@ -21,7 +21,6 @@ use crate::{
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 pub(super) async fn run(mut agent: Agent) {
-    wait_for_format(&agent).await;
     let _publishing = agent.world.publishes();
     while agent.world.phase() == Phase::Work {
         let mut client = agent.connect().await;

@@ -27,7 +27,6 @@ impl Broker {
         records: Vec<Bytes>,
     ) -> Result<(), ClientError> {
         let refused = |why: String| ClientError::from(&Failure::precondition(why));
-        self.read_metadata().require(Capability::QueueRestore).map_err(|missing| refused(missing.to_string()))?;
         let decode = |record| {
             let stored = Stored::decode(record).map_err(|why| why.to_string())?;
             stored.validate().map(|()| stored)

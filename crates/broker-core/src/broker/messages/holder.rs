@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use capabilities::Capability;
 use message::Stored;
 use queue::{Command, Got, Place, Refusal, Reply};
 use replication::{Answer, ChunkReplies, PeekedRecords};
@@ -11,7 +10,7 @@ use tokio::{
     sync::mpsc,
     time::{Instant, sleep},
 };
-use types::{Blob, ConsumerKey, GroupId, QueueId, SeqRange, SessionId, ShortStr};
+use types::{Blob, ConsumerKey, GroupId, QueueId, SessionId, ShortStr};
 
 use super::{REPAIR_TIMEOUT, RESOURCE_LOCKED, gone, unrepaired};
 use crate::{
@@ -70,9 +69,6 @@ impl Holder {
         let answers = self.fetch(vec![Command::Get { queue, no_ack: false }; count]).await?;
         if answers.iter().any(|answer| matches!(answer, Answer::Got(..))) {
             return self.readable(answers).await.map(Some);
-        }
-        if !self.has(Capability::QueueSearch) {
-            return Ok(None);
         }
         // `Get` skips the messages of a paused queue, those of busy groups, and those that are not in their groups yet.
         let mut places = self.read(Command::Find { queue, from: Place::Ready(0) }).await?.places;
@@ -153,9 +149,6 @@ impl Holder {
 
     /// Returns the record of a message that was taken without it. It is empty if the message is lost.
     async fn reread(&mut self, seq: u64) -> Result<Bytes, ClientError> {
-        if !self.has(Capability::LostMessages) {
-            return Err(unrepaired());
-        }
         let peek = Command::PeekHeld { queue: self.queue, number: ConsumerKey::GET, seq };
         self.read(peek).await?.records.pop().ok_or_else(gone)
     }
@@ -173,10 +166,6 @@ impl Holder {
             }
         }
         Err(unrepaired())
-    }
-
-    pub(super) fn has(&self, capability: Capability) -> bool {
-        self.services.metadata().read().has(capability)
     }
 
     /// Submits a chunk and returns its answers; `None`: it was applied, and the answers are lost.
@@ -212,12 +201,7 @@ impl Drop for Holder {
     fn drop(&mut self) {
         self.services.backend().registry.close(self.session);
         // No consumer was sent what is still held, so it does not count as a failed delivery.
-        let give_back = if self.has(Capability::Recall) {
-            Command::Recall { queue: self.queue, number: ConsumerKey::GET, keep_up_to: 0 }
-        } else {
-            let ranges = vec![SeqRange { first: 0, last: u64::MAX }];
-            Command::Return { queue: self.queue, number: ConsumerKey::GET, ranges, failed: false }
-        };
+        let give_back = Command::Recall { queue: self.queue, number: ConsumerKey::GET, keep_up_to: 0 };
         self.tell(self.address, vec![give_back, Command::CloseSession]);
     }
 }

@@ -48,10 +48,9 @@ impl Broker {
     /// Prepares a search by a JMS selector. An empty one matches all messages.
     ///
     /// # Errors
-    /// When the selector is invalid, the queue is a stream, or the cluster lacks the capability.
+    /// When the selector is invalid, or the queue is a stream.
     pub fn search(&self, queue: QueueId, selector: &str) -> Result<Search, AdminError> {
         self.check_no_stream(queue, "searched")?;
-        self.require(Capability::QueueSearch)?;
         if selector.trim().is_empty() {
             return Ok(Search { queue, filter: Filter::default() });
         }

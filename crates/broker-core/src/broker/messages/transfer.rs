@@ -54,10 +54,7 @@ impl Holder {
             return Ok(());
         }
         let target = target(&self.services.metadata().read(), to)?;
-        if !self.has(Capability::AtomicCommits)
-            || self.address.local_node().is_some()
-            || target.group.local_node().is_some()
-        {
+        if self.address.local_node().is_some() || target.group.local_node().is_some() {
             return self.copy_and_settle(held, target, moved).await;
         }
         let mut size = held.len();

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use capabilities::Capability;
 use queue::{
     Changes, Command, Decision, Enqueue, Finish, Refusal, Reply, RollbackCause, Settlement, TransactionHeader,
     TransactionId, TransactionStep,
@@ -31,10 +30,9 @@ pub(crate) struct AtomicCommit {
     settlements: BTreeMap<GroupId, Vec<Settlement>>,
     departed: BTreeSet<QueueId>,
     required: BTreeSet<QueueId>,
-    /// The groups that add messages before any group settles. Empty before data format 5.
+    /// The groups that add messages before any group settles.
     publishing: BTreeSet<GroupId>,
     settling: BTreeSet<GroupId>,
-    is_ordered: bool,
     /// The [cost](Command::cost) of the changes in each group. Unit: bytes.
     costs: BTreeMap<GroupId, usize>,
     /// The number of steps without an answer.
@@ -115,7 +113,6 @@ impl AtomicCommit {
             queues,
             publishing: BTreeSet::new(),
             settling: settlements.keys().copied().collect(),
-            is_ordered: services.metadata().read().has(Capability::OrderedCommits),
             settlements,
             departed,
             required,
@@ -142,7 +139,7 @@ impl AtomicCommit {
     pub(crate) fn prepare(&mut self, messages: Vec<(GroupId, Enqueue, Blob)>) {
         let mut parts = BTreeMap::<GroupId, (Changes, Blob)>::new();
         for (group, mut enqueue, blob) in messages {
-            self.publishing.extend(self.is_ordered.then_some(group));
+            self.publishing.insert(group);
             enqueue.runs.retain(|run| !self.departed.contains(&run.queue));
             let queues = enqueue.runs.iter().map(|run| run.queue);
             let required: BTreeSet<QueueId> = queues.filter(|queue| self.required.contains(queue)).collect();

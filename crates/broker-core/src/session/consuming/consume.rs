@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use capabilities::Capability;
 use queue::{ConsumerOptions, Refusal, Reply};
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -58,18 +57,7 @@ impl Consuming {
         };
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.client.vhost)?;
         let view = SenderView::asked(cx.shared, &consume.arguments, &name)?;
-        let has_text_selectors = cx.shared.client.services.metadata().read().has(Capability::TextSelectors);
-        let selector = super::select::read(&mut consume, is_stream, has_text_selectors, || {
-            failure::queue(&name, &cx.shared.client.vhost)
-        })?;
-        if selector.is_some() {
-            cx.shared
-                .client
-                .services
-                .metadata()
-                .require(Capability::Selectors)
-                .map_err(|missing| Failure::precondition(missing.to_string()))?;
-        }
+        let selector = super::select::read(&mut consume, is_stream, || failure::queue(&name, &cx.shared.client.vhost))?;
         if is_stream {
             let reader = Reader::new(&consume, self.prefetch, &failure::queue(&name, &cx.shared.client.vhost))?;
             let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, None);

@@ -265,7 +265,7 @@ impl Consumers {
     }
 
     /// Returns the numbers of those whose client grants each delivery.
-    pub(crate) fn with_explicit_credit(&self) -> SmallVec<[u32; 1]> {
+    pub(crate) fn with_explicit_credit(&self) -> SmallVec<u32, 1> {
         self.iter().filter(|(_, consumer)| consumer.explicit.is_some()).map(|(number, _)| number).collect()
     }
 

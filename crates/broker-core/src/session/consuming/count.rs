@@ -1,26 +1,17 @@
 //! Decides whether a client is told how many deliveries of a message have failed.
 
-use message::{Format, Stored};
-use metadata::QueueType;
-use routing::Properties;
-use types::{MessageRecord, QueueId};
+use message::Format;
+use types::QueueId;
 
 use super::super::shared::Shared;
 
-/// Watermill puts this header on each message, and refuses for good one with a header that is no string.
-const WATERMILL_HEADER: &[u8] = b"_watermill_message_uuid";
-
-/// Returns the count that a delivery carries. RabbitMQ's classic queues add none, and some clients depend on that.
+/// Returns the count that a delivery carries. AMQP 1.0 has a field for it, which does not depend on the queue.
 #[inline]
-pub(super) fn shown(shared: &Shared, queue: QueueId, format: Format, message: &MessageRecord, count: u32) -> u32 {
-    if count > 0 && format == Format::Amqp091 && is_hidden(shared, queue, message) { 0 } else { count }
+pub(super) fn shown(shared: &Shared, queue: QueueId, format: Format, count: u32) -> u32 {
+    if count > 0 && format == Format::Amqp091 && is_hidden(shared, queue) { 0 } else { count }
 }
 
-fn is_hidden(shared: &Shared, queue: QueueId, message: &MessageRecord) -> bool {
+fn is_hidden(shared: &Shared, queue: QueueId) -> bool {
     let machine = shared.client.services.metadata().read();
-    let Some(queue) = machine.queue_by_id(queue).filter(|queue| queue.declared_type == QueueType::Classic) else {
-        return false;
-    };
-    Stored::without_format_byte(message.clone()).view().header(WATERMILL_HEADER).is_some()
-        || machine.effective_queue(queue).is_rabbitmq_classic
+    machine.queue_by_id(queue).is_some_and(|queue| machine.effective_queue(queue).hides_delivery_count)
 }

@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use capabilities::Capability;
 use message::Stored;
 use origin::Stamped;
 use queue::Got;
@@ -81,28 +80,21 @@ impl Consuming {
     }
 
     /// Returns the step that asks for the record of a fetched message that came without it.
-    ///
-    /// # Errors
-    /// Before data format 3, which has no command for that.
     pub(crate) fn got_without_record(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
         getting: &Getting,
         got: Got,
-    ) -> Result<Step, Failure> {
+    ) -> Step {
         self.note_got(cx, endpoint, getting.place, got.seq);
-        if !cx.shared.client.services.metadata().read().has(Capability::AwaitedRepair) {
-            give_back(cx, endpoint, getting.place, SeqRange::one(got.seq));
-            return Err(Failure::unreadable());
-        }
-        Ok(Step::Reread(getting.clone(), got))
+        Step::Reread(getting.clone(), got)
     }
 
     /// Takes the answer to that step. Returns a new get if the message is lost, or its queue has taken it back.
     ///
     /// # Errors
-    /// For a lost message before data format 4, in which the next get would find the same message.
+    /// When the record is malformed.
     pub(crate) fn reread(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
@@ -112,17 +104,12 @@ impl Consuming {
         mut held: PeekedRecords,
     ) -> Result<Option<Step>, Failure> {
         let Getting { place, no_ack, .. } = *getting;
-        let can_withhold = cx.shared.client.services.metadata().read().has(Capability::LostMessages);
         match held.records.pop() {
             Some(record) if !record.is_empty() => {
                 self.got(cx, endpoint, place, no_ack, (got, record))?;
                 return Ok(None);
             }
-            Some(_) if can_withhold => withhold(cx.shared, endpoint, place, ConsumerKey::GET, got.seq),
-            Some(_) => {
-                give_back(cx, endpoint, place, SeqRange::one(got.seq));
-                return Err(Failure::unreadable());
-            }
+            Some(_) => withhold(cx.shared, endpoint, place, ConsumerKey::GET, got.seq),
             None => {}
         }
         Ok(Some(Step::Get(getting.clone())))
@@ -176,7 +163,7 @@ impl Consuming {
             seq: got.seq,
             no_ack,
             redelivered: got.redelivered,
-            delivery_count: super::count::shown(cx.shared, place.queue, P::FORMAT, &message, got.delivery_count),
+            delivery_count: super::count::shown(cx.shared, place.queue, P::FORMAT, got.delivery_count),
             format: P::FORMAT,
             message,
             more_keys: Box::default(),

@@ -14,7 +14,7 @@ use super::{
     Consuming,
     consumer::Consumer,
     credit::tightest,
-    stop::{StopKind, has_recall},
+    stop::StopKind,
 };
 use crate::services::mailbox::Mail;
 
@@ -95,7 +95,7 @@ impl Consumer {
         }
         reserve.sent = 0;
         reserve.since = None;
-        if since.elapsed() <= interval(endpoint) * WINDOWS_TO_START && has_recall(shared) {
+        if since.elapsed() <= interval(endpoint) * WINDOWS_TO_START {
             reserve.is_active = true;
             reserve.has_requeued = false;
             check_later(shared, endpoint, number);

@@ -22,7 +22,6 @@ const ARGUMENTS: [&str; 3] = ["x-selector", "x-filter-jms-selector", "x-jms-sele
 pub(super) fn read(
     consume: &mut Subscribe,
     is_stream: bool,
-    has_text_selectors: bool,
     queue: impl Fn() -> String,
 ) -> Result<Option<Box<queue::Selector>>, Failure> {
     let Some((name, value)) = ARGUMENTS.into_iter().find_map(|name| Some((name, consume.arguments.get(name)?))) else {
@@ -44,7 +43,7 @@ pub(super) fn read(
         consume.selector = Some(Arc::new(Selector { filter, skips_own: false }));
         return Ok(None);
     }
-    let lookup = if is_text && has_text_selectors { Lookup::of_text(text) } else { Lookup::of(text) };
+    let lookup = if is_text { Lookup::of_text(text) } else { Lookup::of(text) };
     let lookup = lookup.map_err(|error| invalid(error.to_string()))?;
     Ok(Some(Box::new(labels::selector_of(lookup))))
 }

@@ -140,7 +140,7 @@ impl Sending {
             seq,
             no_ack: consumer.no_ack,
             redelivered,
-            delivery_count: super::count::shown(cx.shared, consumer.queue, format, &message, delivery_count),
+            delivery_count: super::count::shown(cx.shared, consumer.queue, format, delivery_count),
             format,
             message,
             more_keys,

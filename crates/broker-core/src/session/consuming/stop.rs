@@ -2,7 +2,6 @@
 //!
 //! The queue answers with its last delivery number, and the session skips the numbers of the messages that went back.
 
-use capabilities::Capability;
 use queue::{Command, Reply};
 use replication::{Answer, ChunkReplies, injected_bugs};
 
@@ -64,9 +63,8 @@ impl Consumer {
         keep_up_to: u64,
     ) -> usize {
         let queue = self.queue;
-        let can_recall = self.is_held() && has_recall(shared);
         let chunk = endpoint.chunk(shared, self.group);
-        if !can_recall {
+        if !self.is_held() {
             return chunk.push(Command::StopDeliveries { queue, number, keep_up_to });
         }
         if kind == StopKind::All {
@@ -113,11 +111,7 @@ impl Consuming {
             (None, _) => false,
         };
         let has_reserve = consumer.reserve.granted > 0;
-        if !(has_surplus || has_reserve)
-            || consumer.is_cancelled
-            || !has_recall(shared)
-            || injected_bugs::reserve_overtakes()
-        {
+        if !(has_surplus || has_reserve) || consumer.is_cancelled || injected_bugs::reserve_overtakes() {
             return;
         }
         let kind = consumer.stop.map_or(StopKind::Reserve, |stop| stop.kind);
@@ -171,9 +165,4 @@ impl Consuming {
         self.credit_due.push(number);
         endpoint.has_work(cx.shared);
     }
-}
-
-/// Returns true if all nodes understand [`Command::Reserve`] and [`Command::Recall`].
-pub(super) fn has_recall(shared: &Shared) -> bool {
-    shared.client.services.metadata().read().has(Capability::Recall)
 }

@@ -13,10 +13,9 @@ use tokio::time::Instant;
 use types::SeqRange;
 
 use super::{
-    super::{declaring::Place, endpoint::Endpoint, request::Disposition, shared::Shared},
+    super::{declaring::Place, endpoint::Endpoint, shared::Shared},
     Consuming,
     consumer::Consumer,
-    stop::has_recall,
 };
 
 /// What may wait for a client to read before its queue is told to pause. More than a consumer with a usual prefetch of
@@ -182,7 +181,7 @@ impl Consumer {
     }
 }
 
-/// Has a queue keep a message whose body is lost. The cluster must have data format 4.
+/// Has a queue keep a message whose body is lost.
 pub(crate) fn withhold(shared: &mut Shared, endpoint: &mut Endpoint, place: Place, number: u32, seq: u64) {
     let command = Command::Withhold { queue: place.queue, number, ranges: vec![SeqRange::one(seq)] };
     endpoint.chunk(shared, place.group).push(command);
@@ -191,13 +190,7 @@ pub(crate) fn withhold(shared: &mut Shared, endpoint: &mut Endpoint, place: Plac
 /// Gives back to its queue what a consumer that ends was given after `last_seq`, the last that it was sent. The session
 /// cannot know whether there is anything, and what is left at its end would count as failed deliveries.
 pub(crate) fn give_back_unsent(shared: &mut Shared, endpoint: &mut Endpoint, place: Place, number: u32, last_seq: u64) {
-    if has_recall(shared) {
-        endpoint.chunk(shared, place.group).push(Command::Recall { queue: place.queue, number, keep_up_to: last_seq });
-        return;
-    }
-    let range = SeqRange { first: last_seq + 1, last: LAST };
-    let disposition = Disposition::Requeue { failed: false };
-    endpoint.chunk(shared, place.group).settle(disposition, place.queue, number, range);
+    endpoint.chunk(shared, place.group).push(Command::Recall { queue: place.queue, number, keep_up_to: last_seq });
 }
 
 /// Returns the messages from one on that come too late for their consumer: those of a delivery, or all.

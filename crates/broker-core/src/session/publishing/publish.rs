@@ -177,7 +177,7 @@ impl Publishing {
         };
         let property_bytes = cx.shared.client.charged_property_bytes(publish.properties.len());
         if cx.shared.client.has_quotas() {
-            let queues: SmallVec<[QueueId; 4]> = route.parts.iter().flat_map(|part| part.destinations()).collect();
+            let queues: SmallVec<QueueId, 4> = route.parts.iter().flat_map(|part| part.destinations()).collect();
             cx.shared.client.note_stored(publish.body.len() + property_bytes, &queues);
         }
         cx.shared.client.stamp_next();

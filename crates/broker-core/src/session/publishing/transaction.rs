@@ -1,7 +1,7 @@
 //! Gathers what a client publishes and settles in a transaction. Permissions are checked and routes are found as messages
 //! come, and returns are sent at the commit.
 //!
-//! Changes to replicated queues are *atomic*. The others are *plain*: those to queues in memory, and all before data format 4.
+//! Changes to replicated queues are *atomic*. The others are *plain*: those to queues in memory.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -10,7 +10,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use capabilities::Capability;
 use queue::{Command, Settlement, SettlementKind};
 use types::{ConsumerKey, GroupId, QueueId, SeqRange, SessionId};
 
@@ -246,10 +245,10 @@ impl Transaction {
     }
 
     fn place(&mut self, services: &Services, address: GroupId, queue: QueueId) -> Option<GroupId> {
-        *self.places.entry(queue).or_insert_with(|| {
-            let is_atomic = address.local_node().is_none() && services.metadata().read().has(Capability::AtomicCommits);
-            is_atomic.then(|| services.groups().group_of(address, queue))
-        })
+        *self
+            .places
+            .entry(queue)
+            .or_insert_with(|| address.local_node().is_none().then(|| services.groups().group_of(address, queue)))
     }
 
     fn split(&mut self, services: &Services, whole: &Arc<Route>) -> SplitRoute {

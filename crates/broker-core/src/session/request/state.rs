@@ -14,7 +14,7 @@ pub const RETAINED_PER_UPDATE_MAX: usize = 60;
 /// [`StateResponse`], which is `Done` unless said otherwise.
 #[derive(Clone, Debug)]
 pub enum StateCall {
-    /// Makes the session the only owner of a client id in its virtual host. Needs data format 3. Response: `Claimed`.
+    /// Makes the session the only owner of a client id in its virtual host. Response: `Claimed`.
     Claim(Claim),
     /// Changes what happens when the session ends.
     Release {
@@ -57,14 +57,14 @@ pub enum StateCall {
         /// Unit: milliseconds.
         ms: u64,
     },
-    /// Ends the lease that the client id has left in a queue. Does nothing before data format 4.
+    /// Ends the lease that the client id has left in a queue.
     RevokeLease {
         /// The queue's name.
         queue: ShortStr,
         /// See [`Lease::holder`].
         holder: u64,
     },
-    /// Replaces the arguments of one of the client id's own queues. Does nothing before data format 4.
+    /// Replaces the arguments of one of the client id's own queues.
     SetArguments(types::QueueId, FieldTable),
     /// Changes many bindings in one commit. Response: `Rebound`. If it fails, some may have been changed.
     Rebind(Vec<Rebinding>),

@@ -1,7 +1,6 @@
 //! The queues of client ids: the state queue, and those that a client's last connection has left.
 
 use auth::{Access, Kind};
-use capabilities::Capability;
 use identity::Question;
 use metadata::{DeclareQueue, Destination, STATE_QUEUE};
 use queue::{Command, Handover};
@@ -27,7 +26,6 @@ const DONE: Response = Response::State(StateResponse::Done);
 /// Returns the declaration of the state queue, which rejects all published messages.
 pub(super) fn declare_state_queue(client: &Client) -> Result<metadata::Command, Failure> {
     let (config, machine) = (client.services.config(), client.services.metadata().read());
-    machine.require(Capability::ClientIds).map_err(|missing| Failure::internal(missing.to_string()))?;
     let arguments = [
         ("x-queue-type", FieldValue::LongStr("classic".into())),
         ("x-max-length", FieldValue::I32(0)),
@@ -158,9 +156,6 @@ impl Session {
         queue: QueueId,
         arguments: FieldTable,
     ) {
-        if !cx.shared.client.services.metadata().read().has(Capability::SessionUpdates) {
-            return self.endpoint.send(cx, DONE);
-        }
         let command = metadata::Command::SetQueueArguments { queue, arguments };
         self.declaring.propose(cx, &self.endpoint, caller, command, Step::Change { answer: Some(DONE) });
     }
@@ -168,11 +163,10 @@ impl Session {
     /// The response does not wait: a shared queue without a majority must not keep a client out that has left it.
     pub(super) fn revoke_lease(&mut self, cx: &mut Context<'_, impl Protocol>, name: &ShortStr, holder: u64) {
         let machine = cx.shared.client.services.metadata().read();
-        let has_holders = machine.has(Capability::LeaseHolders);
         let found = machine.queue(cx.shared.client.vhost.as_bytes(), name.as_bytes());
         let place = found.map(|queue| (queue.address(), queue.id));
         drop(machine);
-        if has_holders && let Some((group, queue)) = place {
+        if let Some((group, queue)) = place {
             self.endpoint.chunk(cx.shared, group).push(Command::RevokeLease { queue, holder });
         }
         self.endpoint.send(cx, DONE);

@@ -1,7 +1,6 @@
 //! Changes the bindings of many subscriptions in one commit.
 
 use auth::{Access, Kind};
-use capabilities::Capability;
 use identity::Question;
 use metadata::{Command, Measure};
 
@@ -25,13 +24,12 @@ impl Session {
         changes: &[Rebinding],
     ) -> Result<(), Failure> {
         ask_together(&mut cx.shared.client, changes)?;
-        let has_batches = cx.shared.client.services.metadata().read().has(Capability::FilterBatches);
         // Under a rate each binding waits for its turn, or other clients would wait for the whole batch.
         let has_rate = cx.shared.client.has_rate(Measure::DeclareRate);
         let mut commands = Vec::new();
         let mut are_made = Vec::new();
         for change in changes {
-            let may_join = has_batches && !(has_rate && change.new.is_some());
+            let may_join = !(has_rate && change.new.is_some());
             let checked = if may_join { self.commands_of(cx, change) } else { None };
             are_made.push(checked.is_some());
             commands.extend(checked.into_iter().flatten());

@@ -2,7 +2,6 @@
 
 use auth::{Access, Kind};
 use bytes::Bytes;
-use capabilities::Capability;
 use message::Stored;
 use queue::{KeyedCommand, NewRetained, Reply};
 use replication::PeekedRecords;
@@ -115,7 +114,7 @@ pub(super) fn scan(client: &mut Client, scan: &Scan) -> Result<KeyedCommand, Fai
     client.check(Access::Read, Kind::Exchange, &scan.exchange)?;
     client.check_topic(Access::Read, &scan.exchange, &scan.pattern)?;
     let from = scan.from.clone();
-    if scan.more.is_empty() || !client.services.metadata().read().has(Capability::FilterBatches) {
+    if scan.more.is_empty() {
         return Ok(KeyedCommand::Scan { pattern: scan.pattern.clone(), from });
     }
     let permitted = scan.more.iter().take_while(|key| client.right_to_read(&scan.exchange, key) == TopicRight::Granted);

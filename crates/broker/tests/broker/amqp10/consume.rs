@@ -1,7 +1,7 @@
 //! Sources, and the outcomes of delivered messages.
 
 use amqp10_codec::{Attach, Map, Modified, Outcome, ReceiverSettleMode, Role, Source, Value};
-use broker::ProtocolConnection;
+use broker_core::ProtocolConnection;
 use bytes::BytesMut;
 use message::amqp10::{SectionKind, put, put_map, put_section};
 
@@ -169,13 +169,6 @@ async fn a_filter_that_cannot_be_applied_refuses_the_link() {
         let link = peer.receiver(Source { filter, ..source("/queues/q") }).await;
         assert_eq!(peer.condition(link).as_deref(), Some(condition));
     }
-}
-
-#[tokio::test]
-async fn before_data_format_4_a_selector_on_a_queue_refuses_the_link() {
-    let (_fake, _broker, _client, mut peer) = super::start_in(capabilities::DataFormat::V3).await;
-    let link = peer.receiver(Source { filter: selector("n = 1"), ..source("/queues/q") }).await;
-    assert_eq!(peer.condition(link).as_deref(), Some("amqp:precondition-failed"));
 }
 
 #[tokio::test]

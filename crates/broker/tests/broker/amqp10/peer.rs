@@ -10,7 +10,7 @@ use amqp10_codec::{
     Attach, Begin, Close, DeliveryState, DeliveryTag, Detach, Disposition, Encode, Error, Flow, Frame, FrameKind, Map,
     Open, Outcome, Output, Performative, ProtocolHeader, Role, Source, TargetKind, Transfer, Value, sasl,
 };
-use broker::{Broker, ProtocolConnection};
+use broker_core::{Broker, ProtocolConnection};
 use bytes::{Buf, Bytes, BytesMut};
 use message::amqp10::{Section, SectionKind, Sections, put, put_list, put_section};
 use protocol_amqp10::Amqp10Connection;

@@ -3,20 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use amqp10_codec::{Attach, DeliveryTag, Error, Map, Source, Target, TargetKind, Transfer, Value};
-use broker::ProtocolConnection;
+use broker_core::ProtocolConnection;
 use bytes::Bytes;
-use capabilities::DataFormat;
 
 use super::{Peer, addressed, data, source, start, symbols, target, with_properties};
 use crate::{client::Client, fake::Fake, history::bind, log::Log};
-
-#[tokio::test]
-async fn links_are_refused_until_the_cluster_has_data_format_3() {
-    let (_fake, broker) = Fake::start_in(DataFormat::V2);
-    let mut peer = Peer::connect(&broker).await;
-    let link = peer.sender(target("/exchanges/amq.direct")).await;
-    assert_eq!(peer.condition(link).unwrap(), "amqp:precondition-failed");
-}
 
 #[tokio::test]
 async fn a_message_is_accepted_only_when_its_group_has_answered() {

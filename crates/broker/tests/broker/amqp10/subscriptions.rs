@@ -1,7 +1,6 @@
 //! Topics of JMS: plain, durable and shared subscriptions.
 
 use amqp10_codec::{Attach, Durability, ExpiryPolicy, Role, Source, Target, Value};
-use capabilities::DataFormat;
 
 use super::{Peer, filter, numbered, selector, source, start, symbols, target};
 
@@ -48,15 +47,6 @@ async fn no_local_skips_the_messages_of_the_own_connection() {
 }
 
 #[tokio::test]
-async fn before_data_format_4_a_second_durable_subscriber_is_refused() {
-    let (_fake, broker, _client, mut peer) = super::start_in(DataFormat::V3).await;
-    peer.named_receiver("s", durable("n > 0")).await;
-    let mut twin = Peer::connect(&broker).await;
-    let second = twin.named_receiver("s", durable("n > 0")).await;
-    assert_eq!(twin.condition(second).unwrap(), "amqp:resource-locked");
-}
-
-#[tokio::test]
 async fn a_durable_subscription_lasts_until_it_is_closed_or_changed() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let link = peer.named_receiver("s", durable("n > 0")).await;
@@ -97,21 +87,6 @@ async fn a_refused_subscription_leaves_no_queue() {
     let link = peer.named_receiver("s", Source { address: Some("/exchanges/none/k".to_owned()), ..durable("") }).await;
     assert_eq!(peer.condition(link).unwrap(), "amqp:not-found");
     assert!(broker.read_metadata().queue(b"/", b"subscription.container.s").is_none());
-}
-
-#[tokio::test]
-async fn in_data_format_4_a_durable_subscriber_takes_over_at_once_but_not_from_its_own_connection() {
-    let (_fake, broker, _client, mut peer) = super::start_in(DataFormat::V4).await;
-    let old = peer.named_receiver("s", durable("n >= 0")).await;
-    publish(&mut peer, 0..1).await;
-    assert_eq!(peer.bodies(old, 5).await, ["0"]);
-    let mut twin = Peer::connect(&broker).await;
-    let new = twin.named_receiver("s", durable("n >= 0")).await;
-    peer.sync().await;
-    assert_eq!(peer.condition(old).unwrap(), "amqp:link:stolen");
-    assert_eq!(twin.bodies(new, 5).await, ["0"]);
-    let second = twin.named_receiver("s", durable("n >= 0")).await;
-    assert_eq!(twin.condition(second).unwrap(), "amqp:resource-locked");
 }
 
 #[tokio::test]

@@ -5,7 +5,6 @@ use amqp10_codec::{
     Value,
 };
 use bytes::{Bytes, BytesMut};
-use capabilities::DataFormat;
 use message::amqp10::{SectionKind, put_section};
 
 use super::{Peer, addressed, data, ready, source, start, target};
@@ -86,23 +85,6 @@ async fn a_commit_without_an_answer_closes_the_connection() {
     peer.sync().await;
     assert_eq!(peer.error.as_ref().unwrap().condition.to_string(), "amqp:connection:forced");
     assert_eq!(ready(&mut client).await, 0);
-}
-
-#[tokio::test]
-async fn before_data_format_4_nothing_is_settled_when_the_messages_of_a_commit_may_be_lost() {
-    let (fake, _broker, mut client, mut peer) = super::start_in(DataFormat::V3).await;
-    client.publish("", "q", "input");
-    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
-    let sender = peer.sender(target("/queues/q")).await;
-    let (txn, message) = (declare(&mut peer, coordinator).await, peer.receive(link, 1).await.remove(0));
-    peer.settle(&message, within(&txn, Some(Outcome::ACCEPTED)), true);
-    peer.transfer(sender, data("output"), Some(within(&txn, None)));
-    fake.hold();
-    peer.transfer(coordinator, discharge(&txn, false), None);
-    fake.fail_held();
-    fake.release();
-    assert_eq!(peer.bodies(link, 5).await, ["input"]);
-    assert_eq!(peer.condition(coordinator).unwrap(), "amqp:internal-error");
 }
 
 #[tokio::test]

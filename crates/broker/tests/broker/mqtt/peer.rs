@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use broker::{Broker, ProtocolConnection};
+use broker_core::{Broker, ProtocolConnection};
 use bytes::BytesMut;
 use mqtt_codec::{Connect, Options, Packet, Properties, Property, Publish, Qos, Version, properties::Value};
 use protocol_mqtt::{Config, MqttConnection};

@@ -7,7 +7,7 @@ use amqp_codec::{
     methods::{basic, channel, queue},
 };
 use amqp10_codec::{Durability, ExpiryPolicy, Source};
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{Command, PutUser, SetTopicPermissions, TopicPermissions};
 use mqtt_codec::{Connect, Packet, Qos, Version};
 use types::{FieldTable, FieldValue};

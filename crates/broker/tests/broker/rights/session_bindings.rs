@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use amqp_codec::{BasicProperties, Method, methods::basic};
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{Bind, Command, ConnectionId, Creator, SetTopicPermissions, Target, TopicPermissions, Unbind};
 use mqtt_codec::{Packet, Qos, Reason};
 use protocol_mqtt::Config;

@@ -6,7 +6,7 @@ use amqp_codec::{
     BasicProperties, ReplyCode,
     methods::{channel, queue},
 };
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{Command, Permissions, PutUser, SetPermissions};
 use mqtt_codec::{Connect, Packet, Property, Publish, Qos, Reason, Version, Will, properties::Value};
 use protocol_mqtt::Config;

@@ -1,6 +1,6 @@
 //! The beginning and the end of a connection, and its timers.
 
-use broker::ProtocolConnection;
+use broker_core::ProtocolConnection;
 use bytes::BytesMut;
 
 use super::{Peer, start};

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use broker::{Broker, ProtocolConnection};
+use broker_core::{Broker, ProtocolConnection};
 use bytes::BytesMut;
 use protocol_stomp::StompConnection;
 use stomp_codec::{Command, Decoder, Frame, Version};

@@ -1,7 +1,7 @@
 //! A RECEIPT covers its frame and all earlier ones.
 
 use amqp_codec::methods::queue;
-use broker::ProtocolConnection;
+use broker_core::ProtocolConnection;
 
 use super::start;
 use crate::client::short;

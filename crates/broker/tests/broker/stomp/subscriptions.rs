@@ -1,6 +1,6 @@
 //! Destinations, their queues, and acknowledgements.
 
-use broker::Broker;
+use broker_core::Broker;
 
 use super::{Peer, start};
 

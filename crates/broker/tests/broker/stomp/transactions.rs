@@ -1,6 +1,6 @@
 //! BEGIN, COMMIT and ABORT.
 
-use broker::ProtocolConnection;
+use broker_core::ProtocolConnection;
 
 use super::{Peer, start};
 

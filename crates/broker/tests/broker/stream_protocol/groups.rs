@@ -2,9 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use broker::Broker;
-use capabilities::DataFormat;
-use metadata::Command;
+use broker_core::Broker;
 use test_streams::{Code, Error, Frame, Request, Start};
 
 use super::{Client, FORMATS, STREAM, code, connect, expect_nothing, messages, publish, start_in, subscription};
@@ -101,25 +99,4 @@ async fn in_the_second_partition_the_second_member_takes_over_once_the_first_has
         assert_eq!(messages(&mut second).await, "0=1");
         expect_nothing(&mut first).await;
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn members_from_before_and_after_the_switch_of_the_format_are_one_group() {
-    let (fake, broker, _) = start_in(DataFormat::V2).await;
-    let mut active = join(&broker, "app").await;
-    let mut waiting = join(&broker, "app").await;
-    activate(&mut active, None).await;
-    expect_nothing(&mut active).await;
-    fake.change(Command::adopt(DataFormat::LATEST));
-    let mut late = join(&broker, "app").await;
-    publish(&broker, &[&[1]]).await;
-    assert_eq!(messages(&mut active).await, "0=1");
-    expect_nothing(&mut waiting).await;
-    expect_nothing(&mut late).await;
-    drop(active);
-    activate(&mut waiting, None).await;
-    assert_eq!(messages(&mut waiting).await, "0=1");
-    expect_nothing(&mut late).await;
-    drop(waiting);
-    expect_update(&mut late, true).await;
 }

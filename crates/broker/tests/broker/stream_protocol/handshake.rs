@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{ClearPermissions, Command, PutUser, PutVhost, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
 use protocol_stream::Config;
 use test_streams::{Code, Content, Error, Frame, Request};

@@ -1,6 +1,6 @@
 //! Chunks of a named publisher whose answers are lost with a leader.
 
-use broker::stream_admin::{EntryKind, Key, Name};
+use broker_core::stream_admin::{EntryKind, Key, Name};
 
 use super::{STREAM, declare_publisher, expect_confirm, expect_nothing, expect_unavailable, send, start};
 

@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::Broker;
-use capabilities::DataFormat;
-use metadata::Command;
+use broker_core::Broker;
 use test_streams::{Code, Content, Error, Frame, Request};
 use tokio::time::sleep;
 
@@ -66,20 +64,6 @@ async fn a_query_waits_for_the_offsets_before_it() {
         fake.release();
         let answer = client.expect().await;
         assert!(matches!(&answer, Ok(Frame::Response(it)) if it.content == Content::Number(2)), "{answer:?}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn offsets_from_before_the_switch_of_the_format_can_be_read_and_replaced() {
-    let (fake, broker, mut client) = start_in(DataFormat::V2).await;
-    store(&mut client, "kept", 1);
-    store(&mut client, "replaced", 9);
-    assert_eq!(query(&mut client, "replaced").await, Some(9));
-    fake.change(Command::adopt(DataFormat::LATEST));
-    store(&mut client, "replaced", 2);
-    store(&mut client, "new", 3);
-    for (name, offset) in [("kept", 1), ("replaced", 2), ("new", 3)] {
-        assert_eq!(query_later(&broker, name).await, Some(offset), "{name}");
     }
 }
 

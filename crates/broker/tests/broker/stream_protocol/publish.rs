@@ -1,7 +1,5 @@
 //! Publishers: confirms, deduplication and alarms.
 
-use capabilities::DataFormat;
-use metadata::Command;
 use test_streams::{Code, Entry, Frame, Request};
 
 use super::{
@@ -121,25 +119,6 @@ async fn after_a_failed_chunk_no_later_id_is_stored_so_that_a_resend_loses_nothi
         send_confirmed(&mut client, &[1, 2]).await;
         assert_eq!(content(&broker).await, "0=1 1=2");
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn deduplication_continues_across_the_switch_of_the_format() {
-    let (fake, broker, mut staying) = start_in(DataFormat::V2).await;
-    let mut returning = connect(&broker).await;
-    declare_publisher(&mut staying, "staying").await;
-    declare_publisher(&mut returning, "returning").await;
-    send_confirmed(&mut staying, &[1]).await;
-    send_confirmed(&mut returning, &[11]).await;
-    drop(returning);
-    fake.change(Command::adopt(DataFormat::LATEST));
-    let mut returning = connect(&broker).await;
-    assert_eq!(publishing_id(&mut returning, "returning").await, 11);
-    declare_publisher(&mut returning, "returning").await;
-    send_confirmed(&mut returning, &[11, 12]).await;
-    send_confirmed(&mut staying, &[1, 2]).await;
-    assert_eq!(publishing_id(&mut returning, "staying").await, 2);
-    assert_eq!(content(&broker).await, "0=1 1=11 2=12 3=2");
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use broker::{Broker, ProtocolConnection};
+use broker_core::{Broker, ProtocolConnection};
 use bytes::{Bytes, BytesMut};
 use protocol_stream::{Config, StreamConnection};
 use stream_codec::Advertised;

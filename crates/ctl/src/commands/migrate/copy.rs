@@ -27,9 +27,7 @@ impl Migration<'_> {
     /// Returns the definitions that this cluster is to have.
     pub(super) fn wanted(&self, old: &Definitions, new: &Definitions) -> Definitions {
         let mut wanted = definitions::movable(old, self.vhost, &self.skipped);
-        if let Some(keys) = self.order_keys.as_ref().filter(|_| !self.has_older_nodes()) {
-            self.old.fifo().add_policies(&mut wanted, new, keys);
-        }
+        self.old.fifo().add_policies(&mut wanted, new, &super::fifo::keys());
         wanted
     }
 

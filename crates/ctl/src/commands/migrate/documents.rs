@@ -33,13 +33,6 @@ pub(super) struct Overview {
     pub(super) listeners: Vec<Listener>,
 }
 
-/// An item of `/api/feature-flags`.
-#[derive(Debug, Deserialize)]
-pub(super) struct FeatureFlag {
-    pub(super) name: String,
-    pub(super) state: String,
-}
-
 /// An item of `/api/vhost-limits` or `/api/user-limits`.
 #[derive(Debug, Deserialize)]
 pub(super) struct Limits {

@@ -7,13 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_documents::definitions::{Policy, Rule};
-use capabilities::Capability;
 use serde_json::{Map, Value};
 
 use super::{
     copied::digest,
     definitions::Name,
-    documents::{Definitions, FeatureFlag, Queue},
+    documents::{Definitions, Queue},
     policies::{Kind, Policies, patterns_for},
 };
 
@@ -108,17 +107,9 @@ impl Fifo {
     }
 }
 
-/// Returns the keys that a cluster with these feature flags takes; `None` if it cannot keep the order.
-pub(super) fn available_keys(flags: &[FeatureFlag]) -> Option<Keys> {
-    let has = |capability: Capability| {
-        flags.iter().any(|flag| flag.name == capability.format().flag() && flag.state == "enabled")
-    };
-    let mut keys = Keys::from_iter([(KEY.to_owned(), 0.into())]);
-    if has(Capability::ClassicPolicy) {
-        keys.insert(CLASSIC_KEY.to_owned(), true.into());
-        return Some(keys);
-    }
-    has(Capability::PriorityPolicy).then_some(keys)
+/// Returns the policy keys by which queues behave as on RabbitMQ.
+pub(super) fn keys() -> Keys {
+    Keys::from_iter([(KEY.to_owned(), 0.into()), (CLASSIC_KEY.to_owned(), true.into())])
 }
 
 /// Returns whether the user's policies keep the key from a queue.

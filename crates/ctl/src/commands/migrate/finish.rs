@@ -75,7 +75,6 @@ impl Migration<'_> {
                 terminal::complain(&line);
                 shown = line;
             }
-            self.note_older_nodes(&status);
             // Queues may have been declared or deleted meanwhile, and a delay queue may have got a consumer.
             let is_settled = asked_at.saturating_duration_since(busy_at) >= SETTLE_TIME;
             let may_change = obstacle.is_some() && (status.trouble().is_some() || !synced.delays.is_empty());

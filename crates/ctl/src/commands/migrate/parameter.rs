@@ -19,8 +19,6 @@ use crate::{client::part, terminal::visible};
 
 /// Bounds the duplicates after a failure, and the memory of many shovels.
 const PREFETCH: u16 = 500;
-/// The words with which a node refuses a key that it does not know.
-pub(super) const UNKNOWN_KEY: &str = "Unrecognised terms";
 
 /// The facts from which the shovels of a phase follow.
 pub(super) struct Setting {
@@ -81,23 +79,21 @@ impl Migration<'_> {
         // The consumers that have not moved yet go first. Any type but `stream` spares the shovel a try with an offset.
         let mut value = json!({"src-consumer-args": {"x-priority": -1}, "src-queue-args": {"x-queue-type": "classic"}});
         let is_back = setting.phase == Phase::Back;
-        let is_deferred = setting.defers(target) && !(is_back && self.has_older_nodes());
+        let is_deferred = setting.defers(target);
         if setting.phase == Phase::OnDemand || is_deferred || setting.delays.contains(&target.key()) {
             value["src-on-demand"] = true.into();
         }
         if is_back && (is_deferred || setting.expiring.includes(target)) {
             value["dest-keep-alive"] = target.name.clone().into();
         }
-        if let Some(expires_ms) =
-            setting.old_expiries.get(&source.key()).filter(|_| !is_back && !self.has_older_nodes())
-        {
+        if let Some(expires_ms) = setting.old_expiries.get(&source.key()).filter(|_| !is_back) {
             value["src-expires"] = (*expires_ms).into();
             if source.queue_type() == "quorum" {
                 value["src-queue-args"]["x-queue-type"] = "quorum".into();
             }
         }
         for key in ["max-length", "max-length-bytes"] {
-            if let Some(limit) = setting.policies.limit(target, key).filter(|_| !self.has_older_nodes()) {
+            if let Some(limit) = setting.policies.limit(target, key) {
                 value[format!("dest-{key}")] = limit.into();
                 if is_back {
                     value["dest-keep-alive"] = target.name.clone().into();
@@ -110,9 +106,7 @@ impl Migration<'_> {
     fn add_amqp_settings(&self, value: &mut Value, queue: &str, direction: Direction) {
         value["src-predeclared"] = true.into();
         value["src-prefetch-count"] = PREFETCH.into();
-        if !self.has_older_nodes() {
-            value["share-connection"] = true.into();
-        }
+        value["share-connection"] = true.into();
         if direction == Direction::Back {
             // Through a fanout exchange, messages keep their routing key.
             value["dest-exchange"] = prefixed(PREFIX, queue).into();
@@ -122,13 +116,4 @@ impl Migration<'_> {
             value["dest-keep-routing"] = true.into();
         }
     }
-}
-
-/// Returns definitions that a node refuses with [`UNKNOWN_KEY`] if it lacks the newer keys.
-pub(super) fn probe() -> Value {
-    let value = json!({
-        "src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b", "dest-max-length": 1,
-    });
-    let shovel = json!({"vhost": "/", "component": "shovel", "name": PREFIX, "value": value});
-    json!({"vhosts": [{"name": "/"}], "parameters": [shovel]})
 }

@@ -160,7 +160,7 @@ impl Migration<'_> {
         findings: &mut Findings,
     ) -> Result<Vec<Queue>> {
         let policies = Policies::of(new).with(missing);
-        let streams = self.streams(old, new, self.has_stream_protocol(&self.addresses(&self.shovels(new)?)))?;
+        let streams = self.streams(old, new, self.old.offers_streams(&self.addresses(&self.shovels(new)?)))?;
         let delays = self.delay_queues(Direction::Forward, old)?;
         let here: Vec<Queue> = read("list of queues", &self.new.get(QUEUES)?)?;
         let filled: BTreeSet<Name> = here.iter().filter(|one| one.messages > Some(0)).map(Queue::key).collect();
@@ -178,9 +178,6 @@ impl Migration<'_> {
             }
             moved.push(queue.clone());
             let name = queue.key();
-            if self.old.fifo().includes(queue) && (self.order_keys.is_none() || self.has_older_nodes()) {
-                add("Will be ordered by priority, unless this cluster's upgrade is finished first");
-            }
             if !queue.is_stream() {
                 differences::of_queue(queue, &policies, self.old.fifo(), delays.contains(&name))
                     .into_iter()

@@ -103,7 +103,7 @@ impl Migration<'_> {
             self.old.report_guess();
         }
         let addresses = self.addresses(&shovels);
-        let mut streams = self.streams(&old, &new, self.has_stream_protocol(&addresses))?;
+        let mut streams = self.streams(&old, &new, self.old.offers_streams(&addresses))?;
         let links = self.links()?;
         // A shovel that gets another address forgets its offset.
         if present.iter().any(|((vhost, _), Shovel { settings, .. })| {
@@ -204,10 +204,6 @@ impl Migration<'_> {
             }
         }
         self.old.addresses(in_use)
-    }
-
-    pub(super) fn has_stream_protocol(&self, addresses: &Addresses) -> bool {
-        self.old.offers_streams(addresses) && !self.has_older_nodes()
     }
 
     pub(super) fn delete_shovel(&self, (vhost, name): &Name) -> Result<()> {

@@ -274,10 +274,6 @@ impl Status {
         self.describe(|row| row.problem.is_some() && !row.is_in("blocked"))
     }
 
-    pub(super) fn has_problem(&self, words: &str) -> bool {
-        self.queues.iter().flat_map(|row| &row.problem).any(|problem| problem.contains(words))
-    }
-
     fn describe(&self, is_troubled: fn(&&Row) -> bool) -> Option<String> {
         let mut troubled = self.queues.iter().filter(is_troubled);
         let [queue, vhost, problem] = troubled

@@ -8,7 +8,7 @@ use broker_core::{
     streams::{AppendError, StreamEvent, StreamRequest, StreamResponse, Streams},
 };
 use bytes::Bytes;
-use message::{FILTER_HEADER, Format, Layout, Stored, StreamRecords};
+use message::{FILTER_HEADER, Format, Stored, StreamRecords};
 use origin::{Copied, Sender};
 use types::{BlobBuilder, FieldValue, MessageRecord, ShortStr};
 
@@ -135,7 +135,7 @@ impl<'a> Writer<'a> {
 fn store(entry: &Entry, copy: u64, sender: &Sender<'_>, blob: &mut BlobBuilder) {
     let mut copied = Copied { copy, offset: entry.end() - 1, has_unknown_filter: false };
     if entry.is_compressed {
-        let records = StreamRecords::new(Layout::FormatByte, None);
+        let records = StreamRecords::new(None);
         return records.push_compressed(blob, &entry.data, entry.count, &copied.stamp(sender));
     }
     let message = MessageRecord {

@@ -46,12 +46,5 @@ async fn of_vhost(
 /// Returns the consumers of a queue.
 pub(in crate::api) async fn of_queue(app: &App, queue: QueueId) -> Vec<Value> {
     let all = ClientsQuestion::all(ClientsOf::Consumers, None);
-    let mut found = listing::all(app, ClientsQuestion { queue: Some(queue.0), ..all }).await;
-    // Nodes of older versions tell of all queues.
-    let machine = app.broker.read_metadata();
-    found.retain(|one| {
-        let text = |field: &str| one["queue"][field].as_str().unwrap_or_default();
-        machine.queue(text("vhost").as_bytes(), text("name").as_bytes()).is_some_and(|found| found.id == queue)
-    });
-    found
+    listing::all(app, ClientsQuestion { queue: Some(queue.0), ..all }).await
 }

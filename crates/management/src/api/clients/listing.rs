@@ -16,13 +16,12 @@ use serde_json::Value;
 use crate::{
     app::App,
     clients::{
-        older,
         places::{Place, Places},
         share::{self, Host},
     },
     list::{ListQuery, columns::Chosen},
     outcome::{Outcome, document},
-    view::question::{ClientSelection, ClientsAnswer, ClientsQuestion, Id},
+    view::question::{ClientSelection, ClientsQuestion, Id},
 };
 
 /// Most items that are asked for at once.
@@ -35,8 +34,6 @@ pub(super) struct Listing {
     total: usize,
     filtered: usize,
     places: Vec<(Place, Source)>,
-    /// What nodes of older versions have told.
-    told: Vec<Value>,
 }
 
 /// Where an item can be had.
@@ -44,7 +41,6 @@ pub(super) struct Listing {
 enum Source {
     Here,
     Node(u64),
-    Told(usize),
 }
 
 /// Answers with a list, or the page of it that is asked for.
@@ -82,21 +78,10 @@ impl Listing {
             on_this_node(app, question.clone(), move |host, question| share::places(host, question, first)),
             app.view.ask_clients(None, question.clone())
         );
-        let mut listing =
-            Listing { app: app.clone(), question, total: 0, filtered: 0, places: Vec::new(), told: Vec::new() };
-        listing.add(here.unwrap_or_default(), |_| Source::Here);
+        let mut listing = Listing { app: app.clone(), question, total: 0, filtered: 0, places: Vec::new() };
+        listing.add(here.unwrap_or_default(), Source::Here);
         for (node, answer) in others {
-            match answer {
-                ClientsAnswer::Told(answer) => {
-                    listing.add(serde_json::from_slice(&answer).unwrap_or_default(), |_| Source::Node(node));
-                }
-                ClientsAnswer::All(items) => {
-                    let start = listing.told.len();
-                    let (places, items) = older::places(&listing.question, query, items);
-                    listing.told.extend(items);
-                    listing.add(places, |at| Source::Told(start + at));
-                }
-            }
+            listing.add(serde_json::from_slice(&answer).unwrap_or_default(), Source::Node(node));
         }
         listing.places.sort_unstable_by(|(one, at), (other, there)| {
             one.order(other, query.is_reversed).then_with(|| at.cmp(there))
@@ -104,10 +89,10 @@ impl Listing {
         listing
     }
 
-    fn add(&mut self, places: Places, source: impl Fn(usize) -> Source) {
+    fn add(&mut self, places: Places, source: Source) {
         self.total += places.total;
         self.filtered += places.filtered;
-        self.places.extend(places.first.into_iter().enumerate().map(|(at, place)| (place, source(at))));
+        self.places.extend(places.first.into_iter().map(|place| (place, source)));
     }
 
     /// Returns the items at these places. What is gone meanwhile is left out.
@@ -116,10 +101,7 @@ impl Listing {
         let mut asked: BTreeMap<Source, Vec<(usize, Id)>> = BTreeMap::new();
         let mut items = vec![Value::Null; places.len()];
         for (at, (place, source)) in places.iter().enumerate() {
-            match source {
-                Source::Told(told) => items[at] = self.told[*told].clone(),
-                Source::Here | Source::Node(_) => asked.entry(*source).or_default().push((at, place.3)),
-            }
+            asked.entry(*source).or_default().push((at, place.3));
         }
         let answers = asked.into_iter().map(|(source, wanted)| async move {
             let ids = wanted.iter().map(|(_, id)| *id).collect();
@@ -149,7 +131,7 @@ impl Listing {
                 ..self.question.clone()
             };
             let answer = self.app.view.ask_clients(Some(node), question).await.pop();
-            let Some((_, ClientsAnswer::Told(answer))) = answer else { break };
+            let Some((_, answer)) = answer else { break };
             match serde_json::from_slice::<Vec<Value>>(&answer) {
                 Ok(more) if !more.is_empty() => found.extend(more),
                 Ok(_) | Err(_) => break,

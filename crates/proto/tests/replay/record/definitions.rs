@@ -96,7 +96,7 @@ fn is_written(format: DataFormat, command: &Command) -> bool {
         Command::Cluster(ClusterCommand::SetZone { .. }) => DataFormat::V2,
         _ => DataFormat::V1,
     };
-    format.includes(first) && command.capabilities().into_iter().all(|capability| format.has(capability))
+    format.includes(first)
 }
 
 /// The machine's own tests make few of these.

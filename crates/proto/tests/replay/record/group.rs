@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use queue::{
     At, Chunk, ChunkResult, Command, ConsumerOptions, Enqueue, EnqueueOptions, EnqueueRun, KeyedCommand, Label, Labels,
     Machine, Move, Outcome, Producer, QueueConfig,
@@ -85,7 +85,7 @@ impl Group {
     /// Adds an entry. The nodes of refused chunks go on as real ones do.
     pub(super) fn apply(&mut self, chunks: &[Chunk]) -> Outcome {
         self.index += 1;
-        let has_sets = self.format.has(Capability::TargetSets);
+        let has_sets = self.format.has(DataFormat::V3);
         let encode = if has_sets { proto::chunk::encode_with_target_sets } else { proto::chunk::encode };
         self.entries.push(Entry {
             index: self.index,

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use capabilities::Capability;
 use proto::{
     generated::peer::{self as p, message::Kind},
     stream_query::{decode_answer, decode_query, encode_answer, encode_query},
@@ -45,28 +44,22 @@ impl Host {
         if !self.liveness.is_up(leader) {
             return None;
         }
-        if !self.liveness.understands(leader, Capability::StreamQueries) {
-            // Only operators send queries before the switch, and they can do with a replica that lags.
-            let replica = self.replica(group).filter(|_| !self.meta.read().has(Capability::StreamMachine))?;
-            return Some(replica.group.machine.lock().queues().query_stream(id, query));
-        }
         let ask = |number| {
             let read =
                 p::StreamRead { number, group: group.0, queue: id.0, boot: self.boot, ..p::StreamRead::default() };
             let query = Some(encode_query(query));
-            Kind::StreamQuestion(p::StreamQuestion { read: Some(read), query, ..p::StreamQuestion::default() })
+            Kind::StreamQuestion(p::StreamQuestion { read: Some(read), query })
         };
         decode_answer(self.ask_node(leader, ask).await?.answer?).ok()
     }
 
     /// Answers another node.
     pub(in crate::host) fn answer_stream_question(&self, from: NodeId, asked: &p::StreamQuestion) {
-        let Some(query) = asked.query.clone() else { return self.answer_legacy_question(from, asked) };
-        let read = asked.read.unwrap_or_default();
+        let (read, query) = (asked.read.unwrap_or_default(), asked.query.clone());
         let (replica, peers) = (self.replica(GroupId(read.group)), Arc::clone(&self.peers));
         telemetry::spawn(TaskKind::Background, "stream-query", async move {
-            let answer = match (replica, decode_query(query)) {
-                (Some(replica), Ok(query)) => {
+            let answer = match (replica, query.map(decode_query)) {
+                (Some(replica), Some(Ok(query))) => {
                     replica.look_up(|machine| machine.query_stream(QueueId(read.queue), &query)).await
                 }
                 _ => None,

@@ -1,5 +1,7 @@
 //! Verdicts on peers.
 
+use capabilities::Level;
+
 use super::*;
 
 const PEER: NodeId = NodeId(2);
@@ -155,33 +157,15 @@ fn a_peer_is_silent_since_it_was_heard_from_last_and_one_that_was_never_heard_si
 }
 
 #[test]
-fn a_peer_of_an_older_version_is_older_until_it_is_upgraded() {
+fn after_a_founding_the_level_of_a_peer_is_awaited_until_it_reports() {
     let liveness = Liveness::default();
-    let (old, new) = (Level::new(0), Level::new(1));
-    assert!(!liveness.is_older(PEER, new, LONG), "nobody has heard of it");
-    liveness.up(PEER, 7, at(old));
-    assert!(liveness.is_older(PEER, new, LONG) && !liveness.is_older(PEER, old, LONG));
-    liveness.down(PEER, Down::Refused);
-    assert!(liveness.is_older(PEER, new, LONG), "it may come back as it was");
-    assert!(!liveness.is_older(PEER, new, Duration::ZERO), "it has been silent for too long");
-    liveness.seen(PEER, 8, at(new));
-    liveness.seen(PEER, 7, at(old));
-    assert!(!liveness.is_older(PEER, new, LONG), "an earlier incarnation says nothing any more");
-}
-
-#[test]
-fn after_a_founding_a_peer_counts_as_older_until_it_reports_its_level() {
-    let liveness = Liveness::default();
-    let is_older = |timeout| liveness.is_older(PEER, Level::new(3), timeout);
-    assert!(!is_older(LONG) && !liveness.awaits_level(PEER, LONG), "in an existing cluster it may be gone for good");
+    assert!(!liveness.awaits_level(PEER, LONG), "in an existing cluster it may be gone for good");
     liveness.set_founding();
     liveness.down(PEER, Down::Refused);
-    assert!(is_older(LONG) && liveness.awaits_level(PEER, LONG), "it is still opening its groups");
-    assert!(!is_older(Duration::ZERO) && !liveness.awaits_level(PEER, Duration::ZERO));
-    liveness.seen(PEER, 7, at(Level::new(1)));
-    assert!(is_older(LONG) && !liveness.awaits_level(PEER, LONG));
-    liveness.seen(PEER, 8, at(Level::OWN));
-    assert!(!is_older(LONG));
+    assert!(liveness.awaits_level(PEER, LONG), "it is still opening its groups");
+    assert!(!liveness.awaits_level(PEER, Duration::ZERO));
+    liveness.seen(PEER, 7, at(Level::OWN));
+    assert!(!liveness.awaits_level(PEER, LONG));
 }
 
 #[tokio::test(start_paused = true)]

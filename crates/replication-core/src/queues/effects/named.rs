@@ -1,7 +1,6 @@
 //! Delivers to a node with a replica by naming the records, so that no body crosses the network twice (ADR 0082).
 
 use bytes::Bytes;
-use capabilities::Capability;
 use proto::generated::peer::NamedRecords;
 use queue::{Delivered, Delivery};
 
@@ -38,10 +37,7 @@ impl Effects {
         // Bytes are not saved at the cost of another queue's latency.
         let is_urgent = |other: &Delivery| other.queue != queue && size(other) < AWAITED_BYTES_MIN;
         let may_wait = || bytes >= AWAITED_BYTES_MIN && !self.queue.has_delivery(is_urgent);
-        if !is_worth_it
-            || !self.liveness.understands(node, Capability::NamedRecords)
-            || !self.copies.has(node, self.term, last, may_wait).await
-        {
+        if !is_worth_it || !self.copies.has(node, self.term, last, may_wait).await {
             return false;
         }
         let slots = messages.iter().map(|delivered| delivered.message.slot).collect();

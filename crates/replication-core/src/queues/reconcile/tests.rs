@@ -1,6 +1,6 @@
 //! What is done about each difference.
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use metadata::{ConnectionId, DeclareQueue, Home, PutPolicy, PutVhost};
 use queue::{At, Chunk, Outcome, QueueConfig};
 use types::{FieldTable, FieldValue, NodeId, ShortStr, Timestamp};
@@ -238,10 +238,10 @@ fn a_group_follows_the_switch_to_format_3_and_its_streams_follow_their_policies(
     let arguments = FieldTable(vec![(name("x-queue-type"), FieldValue::LongStr("stream".into()))]);
     let old = world.declare_with("old", false, arguments.clone());
     world.agree();
-    assert!(!world.queues.has(Capability::StreamMachine) && world.queues.stream_state(old).is_some());
+    assert!(!world.queues.has(DataFormat::V3) && world.queues.stream_state(old).is_some());
     world.change(metadata::Command::adopt(DataFormat::V3));
     world.agree();
-    assert!(world.queues.has(Capability::StreamMachine));
+    assert!(world.queues.has(DataFormat::V3));
     let new = world.declare_with("new", false, arguments);
     world.change(metadata::Command::PutPolicy(PutPolicy {
         vhost: name("/"),

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use capabilities::Capability;
 use queue::Command;
 use types::QueueId;
 
@@ -39,7 +38,7 @@ impl Repairer {
     /// Proposes to return the withheld messages that are not known to be unreadable, if this replica leads. If they are
     /// unreadable after all, their next delivery finds that.
     pub(super) async fn release_withheld(&self) {
-        let Some(term) = self.term_for_proposals() else { return };
+        let Some(term) = self.group.batcher.leading() else { return };
         let queues = self.group.machine.lock().queues().clone();
         let withheld: Option<BTreeSet<(QueueId, u64)>> = self.blocking(move || queues.withheld().collect()).await;
         let mut released = Entries::new();
@@ -54,7 +53,7 @@ impl Repairer {
     /// Proposes to withhold the lost messages that wait in their queues, if this replica leads.
     pub(super) async fn withhold_lost(&self) {
         let lost = self.group.bodies.faults().lost();
-        let Some(term) = self.term_for_proposals().filter(|_| !lost.is_empty()) else { return };
+        let Some(term) = self.group.batcher.leading().filter(|_| !lost.is_empty()) else { return };
         let queues = self.group.machine.lock().queues().clone();
         let find = move || {
             let (mut waiting, mut messages) = (Entries::new(), 0);
@@ -81,11 +80,6 @@ impl Repairer {
                 "the group has no majority until a replica catches up, which needs lost messages: start the missing nodes"
             );
         }
-    }
-
-    /// Returns the term in which this replica leads, if the cluster knows the commands for lost messages.
-    fn term_for_proposals(&self) -> Option<u64> {
-        self.group.batcher.leading().filter(|_| self.meta.read().has(Capability::LostMessages))
     }
 
     fn propose(&self, term: u64, entries: Entries, command: fn(QueueId, Vec<u64>) -> Command) {

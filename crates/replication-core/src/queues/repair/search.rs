@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use capabilities::Capability;
 use proto::generated::peer::{BodiesReply, BodyCopy, body_copy::State};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
@@ -87,9 +86,6 @@ impl<'a> Search<'a> {
         if self.bytes >= BYTES_MAX {
             return self.verdicts;
         }
-        if leads {
-            self.hand_over_to_older(&peers).await;
-        }
         for (index, (_, unanswered)) in self.open {
             let has_leader_answered =
                 leader.is_some_and(|leader| peers.contains(&leader) && !unanswered.contains(&leader));
@@ -141,18 +137,6 @@ impl<'a> Search<'a> {
         self.open.remove(&index);
         self.verdicts.push((index, verdict));
     }
-
-    /// Offers the leadership to a node of an older version if a consumer waits. It supplies no bodies, but can deliver them.
-    async fn hand_over_to_older(&self, peers: &[NodeId]) {
-        let Repairer { group, liveness, .. } = self.repairer;
-        let is_older = |peer: &&NodeId| liveness.is_up(**peer) && !liveness.understands(**peer, Capability::BodyRepair);
-        let is_awaited = self.open.keys().any(|index| group.bodies.faults().is_requested(*index));
-        let heir =
-            peers.iter().filter(is_older).find(|peer| group.voters().contains(peer) && group.is_caught_up(**peer));
-        if let Some(heir) = heir.filter(|_| is_awaited) {
-            group.offer_to([*heir]).await;
-        }
-    }
 }
 
 impl Repairer {
@@ -161,7 +145,7 @@ impl Repairer {
         let Repairer { group, asking, liveness, .. } = self;
         let is_responsive =
             || group.health.silent_for(peer) < health::ROUND * SILENT_ROUNDS && !group.health.is_peer_stalled(peer);
-        if !is_responsive() || !liveness.understands(peer, Capability::BodyRepair) {
+        if !is_responsive() || !liveness.is_up(peer) {
             return None;
         }
         let counts = 1..=indexes.len();

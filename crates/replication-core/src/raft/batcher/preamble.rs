@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use capabilities::{Capability, DataFormat};
+use capabilities::DataFormat;
 use parking_lot::Mutex;
 use queue::Command;
 
@@ -31,13 +31,14 @@ impl Preamble {
 
     /// Returns the commands for the next entry.
     pub(super) fn take(&mut self, time: ClusterTime) -> Vec<Command> {
-        let cluster = *self.cluster.lock();
+        // After a restart the metadata can show an old format for a moment, but a node leads only once the cluster has switched.
+        let cluster = self.cluster.lock().at_least(DataFormat::PREVIOUS);
         let mut commands = Vec::from_iter(queue::switch_command(self.format, cluster));
         self.format = self.format.at_least(cluster);
-        if std::mem::take(&mut self.has_lapsed) && self.format.has(Capability::PatientExpiry) {
+        if std::mem::take(&mut self.has_lapsed) {
             commands.push(Command::Resume);
         }
-        commands.extend(time.doubt(self.format));
+        commands.extend(time.doubt());
         commands
     }
 }

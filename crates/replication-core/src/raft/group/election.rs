@@ -103,8 +103,12 @@ impl<M: Machine> Group<M> {
         is_voter && is_fit && self.may_stamp()
     }
 
-    /// Returns whether this node's time is good for stamping entries. A wrong one would expire messages for good.
+    /// Returns whether this node's time is good for stamping entries. A wrong one would expire messages for good. A shard's
+    /// leader also puts the switch of the format ahead of its first entry, so the cluster must have made that.
     pub(super) fn may_stamp(&self) -> bool {
+        if self.id != types::GroupId::META && self.health.awaits_format.load(Ordering::Relaxed) {
+            return false;
+        }
         self.health.knows_time() || (self.opened_at.elapsed() > CLOCK_TIMEOUT && !self.is_alone(self.node))
     }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use archive::{Item, Manifest, Reader};
-use capabilities::{Capability, Level};
+use capabilities::{DataFormat, Level};
 use queue::{Command, OfflineMachine};
 use replication_core::queues::settings::{create_command, restart_commands};
 use types::{Blob, GroupId, QueueId, Timestamp};
@@ -171,7 +171,7 @@ impl<R: Read> Contents<R> {
 
     /// Moves the streams beyond the offsets that the old cluster gave out after the backup (ADR 0065).
     fn skip_offsets(&self, group: GroupId, queues: &mut OfflineMachine) {
-        let mut commands = Vec::from_iter(queues.command_to_follow(Capability::PartialRestore.format()));
+        let mut commands = Vec::from_iter(queues.command_to_follow(DataFormat::PREVIOUS));
         // A stream that was just declared may not be in its group yet.
         let is_new = |queue: &&metadata::Queue| queue.is_stream() && queues.stream_state(queue.id).is_none();
         let new = self.metadata.queues_in_group(group).filter(is_new);

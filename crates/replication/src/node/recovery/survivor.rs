@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use capabilities::Capability;
+use capabilities::DataFormat;
 use metadata::{ClusterCommand, Command};
 use prost::Message as _;
 use proto::generated::peer::{RecoveryReply, RecoveryRequest, SurvivingReplica};
@@ -92,17 +92,14 @@ impl Recoverer {
     }
 
     async fn ask_peer(&self, node: NodeId, request: RecoveryRequest) -> Result<RecoveryReply, String> {
-        const OLDER: &str = "it runs an older version; upgrade it first";
-        if self.host.liveness.is_up(node) && !self.host.liveness.understands(node, Capability::ForcedRecovery) {
-            return Err(OLDER.to_owned());
-        }
         let answer = self
             .host
             .asking
             .request(node, PeerRequest::Recovery(request), ANSWER_TIMEOUT)
             .await
             .map_err(|error| error.to_string())?;
-        let reply = RecoveryReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or(OLDER)?;
+        let reply =
+            RecoveryReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or("it does not know the request")?;
         if reply.error.is_empty() { Ok(reply) } else { Err(reply.error) }
     }
 
@@ -131,8 +128,7 @@ impl Recoverer {
     async fn restart_metadata(&self, term: u64) -> Result<(), String> {
         let changes =
             self.host.members.record_command().into_iter().chain([ClusterCommand::MetadataRestarted(self.host.node)]);
-        let commands =
-            [Command::adopt(Capability::ForcedRecovery.format())].into_iter().chain(changes.map(Command::Cluster));
+        let commands = [Command::adopt(DataFormat::PREVIOUS)].into_iter().chain(changes.map(Command::Cluster));
         let chunks: Vec<Bytes> = commands.map(|command| self.host.meta.unawaited(&command)).collect();
         self.host.meta_group.get().ok_or("it is starting")?.restart_alone(term, &chunks).await
     }
