@@ -1,7 +1,8 @@
-"""Checks that every public name of the releases still exists, and that their golden data is unchanged. Additions pass.
+"""Checks that every public name of the last release still exists, and that golden data is unchanged. Additions pass.
 
 Each file in `frozen/` lists one kind of name, an entry per line. An entry exists if the version under test has it,
 with or without more words at the end: the field `$.policy`, which was null, matches `$.policy string`.
+A name may be missing if the changelog lists it as removed; `removals.py` has the rules.
 
 To add a new release to the lists, run this with `--freeze` and that release's binary and checkout.
 """
@@ -17,6 +18,7 @@ import protocols
 import scenario
 import sources
 from node import Node, running, wait
+from removals import Removals, check_itself
 
 HERE = Path(__file__).resolve().parent
 FROZEN = HERE / "frozen"
@@ -24,12 +26,12 @@ FROZEN = HERE / "frozen"
 Inventory = dict[str, set[str]]
 
 
-def missing(name: str, found: set[str]) -> list[str]:
-    """Returns the entries of a frozen list that were not found."""
+def missing(name: str, found: set[str], removals: Removals) -> list[str]:
+    """Returns the entries of a frozen list that were not found, and were not removed on purpose."""
     frozen = (FROZEN / f"{name}.txt").read_text().splitlines()
     entries = [entry.split(" ") for entry in found]
     prefixes = {" ".join(words[:length]) for words in entries for length in range(1, len(words) + 1)}
-    return [entry for entry in frozen if entry not in prefixes]
+    return [entry for entry in frozen if entry not in prefixes and not removals.allow(name, entry)]
 
 
 def fixed(node: Node, tree: Path) -> Inventory:
@@ -56,17 +58,19 @@ def observed(node: Node) -> Inventory:
 def check(node: Node, tree: Path) -> bool:
     """Prints a line for each list, and returns whether nothing is missing."""
     inventory: Inventory = {}
+    changelog = (tree / "docs/CHANGELOG.md").read_text()
+    removals = Removals(changelog, sources.protobuf_fields(tree) | sources.protobuf_reserved(tree))
 
     def is_complete() -> bool:
         latest = observed(node)
         inventory.update(latest)
-        return not any(missing(name, found) for name, found in latest.items())
+        return not any(missing(name, found, removals) for name, found in latest.items())
 
     scenario.wait_for_statistics(node)
     # These come first, before the node closes a silent client's connection.
     wait(is_complete)
     inventory.update(fixed(node, tree))
-    results = {name: missing(name, found) for name, found in inventory.items()}
+    results = {name: missing(name, found, removals) for name, found in inventory.items()}
     for name, lost in results.items():
         print(f"not ok - {name}: {'; '.join(lost)}" if lost else f"ok - {name}")
     return not any(results.values())
@@ -92,6 +96,7 @@ def main() -> int:
     parser.add_argument("--tree", type=Path, default=HERE.parents[1], help="the binary's checkout; default: this one")
     parser.add_argument("--freeze", action="store_true", help="add to the frozen lists instead of checking them")
     options = parser.parse_args()
+    check_itself()
     with (
         tempfile.TemporaryDirectory(prefix="quorate-compatibility-") as folder,
         running(options.broker.resolve(), Path(folder), options.port_offset) as node,

@@ -35,7 +35,23 @@ def golden_data(tree: Path) -> set[str]:
 
 def protobuf_fields(tree: Path) -> set[str]:
     """Returns the number and type of each field in `proto/`, including those that no golden file has."""
-    found = set()
+    fields = ((scope, re.fullmatch(r"(.*\w) ?= ?(\d+)", text)) for scope, text in protobuf_statements(tree))
+    return {f"{scope} {field[2]} {field[1]}" for scope, field in fields if field}
+
+
+def protobuf_reserved(tree: Path) -> set[str]:
+    """Returns each reserved number in `proto/`."""
+    return {
+        f"{scope} {number} reserved"
+        for scope, text in protobuf_statements(tree)
+        if text.startswith("reserved ")
+        for first, last in re.findall(r"\b(\d+)(?: to (\d+))?", text)
+        for number in range(int(first), int(last or first) + 1)
+    }
+
+
+def protobuf_statements(tree: Path) -> Iterator[tuple[str, str]]:
+    """Yields each statement in `proto/`, after the name of its message."""
     for file in (tree / "proto").glob("*.proto"):
         # The enclosing blocks. A `oneof` has no name here, since its fields are numbered with those of its message.
         scopes = [file.stem]
@@ -45,9 +61,8 @@ def protobuf_fields(tree: Path) -> set[str]:
                 scopes.append("" if words[0] == "oneof" else words[1])
             elif end == "}":
                 scopes.pop()
-            elif field := re.fullmatch(r"(.*\w) ?= ?(\d+)", " ".join(words)):
-                found.add(f"{'.'.join(filter(None, scopes))} {field[2]} {field[1]}")
-    return found
+            else:
+                yield ".".join(filter(None, scopes)), " ".join(words)
 
 
 def declared_metrics(tree: Path) -> set[str]:
