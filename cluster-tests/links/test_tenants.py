@@ -32,6 +32,8 @@ ROUTE_TABLE = HERE / "../../docs/reference/appendix-routes.md"
 CLOSED = {"monitoring", "administrator", "backup"}
 LISTENERS = {kind: next(PORTS) for kind in ("mqtt", "stomp")}
 OWN, OTHER, PASSWORD = "own", "other", "tenant's"
+# Like `/metrics`, it has a total of the node for everybody, as in RabbitMQ.
+TOTAL = "GET /api/health/checks/below-node-connection-limit"
 # What changes as time passes.
 CLOCKS = re.compile(r"timestamp|samples|idle_since|rate|(head_message_)?age")
 
@@ -155,13 +157,15 @@ def spellings(route, vhost, tenant):
 def over_http(node, own, other):
     answers, known = {}, known_routes()
     for route, access in route_table().items():
+        if route == TOTAL:
+            continue
         method, path = route.split()
         rest = known.get(route, "")
         is_read = method == "GET" or rest.startswith("reads")
         # It changes nothing of its own, so that both rounds find the same.
         places = [(OWN, own), (OWN, other), (OTHER, other)] if is_read else [(OTHER, other)]
         pattern = f"{path} {rest.removeprefix('reads').strip()}"
-        for vhost, tenant in [] if rest == "shared" else places:
+        for vhost, tenant in places:
             for values in spellings(pattern, vhost, tenant):
                 asked, body = pattern.split(" ", 1)
                 for key, value in values.items():

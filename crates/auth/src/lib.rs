@@ -32,7 +32,7 @@ pub use hash::{
     Algorithm, HashError, check_login, check_password, decode_hash, encode_hash, hash_password,
     hash_password_for_scram, hash_with_salt,
 };
-pub use loopback::{DEFAULT_PASSWORD, LoopbackUsers, is_proxy_header};
+pub use loopback::{DEFAULT_PASSWORD, LoopbackUsers, is_relayed};
 pub use mechanism::{Mechanism, UnknownMechanism};
 pub use pattern::{Pattern, PatternCache, PatternError};
 pub use permission::{Access, Grants, Kind};

@@ -64,7 +64,7 @@ pub use config::Config;
 pub use failure::{Failure, FailureKind};
 pub use holdings::{Charge, Holding};
 pub use metadata::subscriptions;
-pub use names::events_refusal;
+pub use names::{events_refusal, subscription_refusal};
 pub use output::Output;
 pub use queue_use::{ALL_TOPICS, QueueUse, QueueUser};
 pub use replication::clock::now as wall_clock;

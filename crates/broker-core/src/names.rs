@@ -54,6 +54,14 @@ pub fn events_refusal(vhost: &ShortStr, access: Access, kind: Kind, name: &Short
     })
 }
 
+/// Returns the refusal for a user who is no administrator and would put messages into a queue, if that is of an MQTT
+/// subscription. Its client would get them under topics that no permission was asked about.
+pub fn subscription_refusal(queue: &ShortStr) -> Option<String> {
+    types::mqtt_queues::is_subscription(queue.as_bytes()).then(|| {
+        format!("queue '{queue}' belongs to an MQTT subscription: publish to the exchange of its topic instead")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

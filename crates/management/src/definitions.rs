@@ -17,6 +17,7 @@ mod read;
 pub(crate) mod run;
 mod source;
 pub(crate) mod turn;
+mod withheld;
 
 pub(crate) use bounds::{check_permission, check_tags, check_topic_permission};
 pub use export::queue_definitions;

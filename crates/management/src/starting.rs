@@ -146,7 +146,7 @@ fn set_path(request: &mut Request, path: &str) {
 fn awaited(waits_for: &Mutex<String>, request: &Request) -> String {
     let text = waits_for.lock().clone();
     match text.split_once(": ") {
-        Some((summary, _)) if !is_local(request.headers(), request.extensions()) => summary.to_owned(),
+        Some((summary, _)) if !is_local(request.uri(), request.headers(), request.extensions()) => summary.to_owned(),
         Some(_) | None => text,
     }
 }

@@ -244,7 +244,7 @@ pub(crate) const KEYS: &[Key] = &[
         "auth.one_word_names",
         "Whether a name in a topic permission is one word of the routing key in every protocol, with / for its dots",
     ),
-    key("senders.record", "Whether to store the sender with each message; false on all nodes also holds an upgrade"),
+    key("senders.record", "Whether to store the sender with each message"),
     key(
         "senders.key_days",
         "Days after which the key that signs deliveries is rotated; 0: only by quorate ctl keys rotate",
@@ -357,7 +357,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "defaults.remote_first_user",
-        "Let defaults.user log in from anywhere, even if defaults.loopback_users names it",
+        "Let defaults.user log in from anywhere, even if defaults.loopback_users names it, but not with the password guest",
     ),
     key(
         "definitions.file",

@@ -416,7 +416,8 @@ fn broker_config(config: &Config, joined: &Joined) -> anyhow::Result<broker_core
     let mut settings = broker_core::Config::new(joined.identity().node, joined.boot(), joined.first_session_serial());
     let defaults = &config.defaults;
     let users = defaults.loopback_users.iter().filter(|name| !defaults.remote_first_user || **name != defaults.user);
-    settings.loopback_users = LoopbackUsers(users.map(|name| ShortStr::truncated(name)).collect());
+    let names = users.map(|name| ShortStr::truncated(name)).collect();
+    settings.loopback_users = LoopbackUsers { names, has_default_password: !defaults.loopback_users.is_empty() };
     let anonymous = &config.auth.anonymous_user;
     settings.anonymous_user = (!anonymous.is_empty()).then(|| ShortStr::truncated(anonymous));
     settings.password_hashing = config.auth.hashing()?;

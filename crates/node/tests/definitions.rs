@@ -277,3 +277,17 @@ fn guest_is_left_out_beside_the_administrator_of_a_file() {
         assert_eq!(nodes.ctl(0, &["users", "list"]).contains("guest"), has_guest, "{tags}");
     }
 }
+
+#[test]
+fn topic_permissions_narrow_the_permissions_in_a_later_file() {
+    let mut nodes = Nodes::new(1);
+    fs::create_dir(nodes.file()).unwrap();
+    let topics = r#"{"topic_permissions": [{"user": "u", "vhost": "/", "exchange": "amq.topic", "write": "^own", "read": "^own"}]}"#;
+    let users = r#"{"users": [{"name": "u", "password": "s3cret"}],
+        "permissions": [{"user": "u", "vhost": "/", "configure": "^all", "write": ".*", "read": ".*"}]}"#;
+    fs::write(nodes.file().join("1.json"), topics).unwrap();
+    fs::write(nodes.file().join("2.json"), users).unwrap();
+    nodes.start();
+    let exported = nodes.ctl(0, &["definitions", "export"]);
+    assert!(exported.contains("^own") && exported.contains("^all"), "{exported}");
+}

@@ -7,6 +7,7 @@
 
 pub mod audit;
 pub mod fields;
+pub mod host;
 pub mod log_filter;
 pub mod metrics;
 pub mod procfs;

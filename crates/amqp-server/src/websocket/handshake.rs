@@ -95,7 +95,11 @@ pub(crate) fn accept(bytes: &mut BytesMut, binding: &Binding, origins: &[String]
     let mut text = Vec::new();
     write_response(&mut text, &response).map_err(refusal)?;
     let is_from_browser = foreign().next().is_some();
-    let is_proxied = request.headers().keys().any(|name| auth::is_proxy_header(name.as_str()));
+    let is_proxied = auth::is_relayed(
+        request.headers().keys().map(|name| name.as_str()),
+        values(header::HOST),
+        telemetry::host::name(),
+    );
     Ok(Some(Accepted { response: text.into(), is_from_browser, is_proxied }))
 }
 

@@ -49,12 +49,14 @@ impl Broker {
     /// # Errors
     /// The reason for the log.
     pub async fn log_in_by_chain(&self, name: &[u8], secret: &[u8], peer: IpAddr) -> Result<Principal, LoginRefused> {
-        self.services.refuse_default_password(secret, peer.to_canonical().is_loopback()).map_err(LoginRefused)?;
         let backends = &self.services.security().backends;
         let user = ShortStr::from_bytes(Bytes::copy_from_slice(name)).ok().filter(|_| !secret.is_empty());
         let credentials = user.map(|user| Credentials { user, password: Bytes::copy_from_slice(secret) });
         let admitted = match credentials.filter(|credentials| backends.takes(credentials)) {
             Some(credentials) => {
+                self.services
+                    .refuse_default_password(secret, peer.to_canonical().is_loopback())
+                    .map_err(LoginRefused)?;
                 let admitted =
                     self.services.log_in_by_chain(credentials.clone(), peer, None, LoginProtocol::Http).await;
                 self.services.attempts().note(LoginProtocol::Http, peer, &credentials.user, admitted.is_ok());
@@ -89,6 +91,7 @@ impl Broker {
         if password.is_empty() {
             return Err(LoginRefused(LoginError::EmptyPassword));
         }
+        self.services.refuse_default_password(password, peer.to_canonical().is_loopback()).map_err(LoginRefused)?;
         let attempt = self.services.attempt(name.clone(), Bytes::copy_from_slice(password), peer);
         let stored = attempt.stored.clone();
         let verdict = self.services.logins().checked(attempt, LoginProtocol::Http).await;
@@ -157,7 +160,7 @@ impl Broker {
         let logins = self.services.logins();
         // SCRAM does not show the password, so it could not keep the default one to this machine.
         let loopback = &self.config().loopback_users;
-        let takes_scram = !loopback.has_password(&password) || loopback.0.contains(user);
+        let takes_scram = !loopback.has_password(&password) || loopback.names.contains(user);
         let salted = if algorithm == Algorithm::Argon2id && self.config().has_scram && takes_scram {
             self.services.make_scram_secret().await;
             let salt = self.services.scram_salt(user);

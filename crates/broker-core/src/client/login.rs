@@ -221,7 +221,8 @@ impl Client {
     pub(super) fn end_login(&mut self, verdict: Result<User, LoginError>) {
         let Some(login) = self.login.take() else { return };
         let Login { client_properties, claimed, .. } = *login;
-        let is_refused = |user: &User| self.is_relayed && self.services.config().loopback_users.0.contains(&user.name);
+        let is_refused =
+            |user: &User| self.is_relayed && self.services.config().loopback_users.names.contains(&user.name);
         match verdict.and_then(|user| if is_refused(&user) { Err(LoginError::NotLocal(user.name)) } else { Ok(user) }) {
             Ok(user) => {
                 self.authorize_by_backend(&user.name);

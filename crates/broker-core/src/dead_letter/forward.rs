@@ -174,7 +174,12 @@ impl Worker {
                 };
                 let rewrite =
                     |stored: Stored| Ok((stored.is_dead_letter, settings.rewrite(stored, &letter, &backend.senders)?));
-                let Ok((has_died_before, mut rewritten)) = Stored::decode(record.clone()).and_then(rewrite) else {
+                let stored = Stored::decode(record.clone());
+                if stored.as_ref().is_ok_and(|stored| settings.diverts_event(stored)) {
+                    finished.extend(self.pending.unrouted(id, ParkCause::Unroutable));
+                    continue;
+                }
+                let Ok((has_died_before, mut rewritten)) = stored.and_then(rewrite) else {
                     error!(queue_id = %queue, number = letter.number, "a stored message cannot be read");
                     finished.extend(self.pending.unrouted(id, ParkCause::Unroutable));
                     continue;

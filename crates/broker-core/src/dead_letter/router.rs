@@ -39,7 +39,11 @@ impl<'a> Router<'a> {
         routes: &mut Routes,
     ) -> Option<Arc<Route>> {
         let mut route = self.find(settings, letter, routes)?;
-        let queues = letter.cycle_queues().filter_map(|name| self.machine.queue(settings.vhost.as_bytes(), name));
+        // By its name, an MQTT subscription would get the letter under a topic that no permission was asked about.
+        let by_name =
+            letter.routing_keys.iter().map(ShortStr::as_bytes).filter(|key| types::mqtt_queues::is_subscription(key));
+        let queues =
+            letter.cycle_queues().chain(by_name).filter_map(|name| self.machine.queue(settings.vhost.as_bytes(), name));
         let cycle: Vec<QueueId> = queues.map(|queue| queue.id).filter(|queue| route.has(*queue)).collect();
         if !cycle.is_empty() {
             let (vhost, queue) = (&settings.vhost, &settings.queue);

@@ -19,6 +19,8 @@ pub(crate) struct Settings {
     pub(crate) routing_key: Option<ShortStr>,
     /// Set if its letters get no delivery count.
     pub(crate) hides_delivery_count: bool,
+    /// Set if a policy, and not the queue's declarer, has chosen where its letters go.
+    is_by_policy: bool,
     /// What becomes of a letter that cannot be delivered.
     pub(crate) strategy: DeadLetterStrategy,
 }
@@ -60,6 +62,11 @@ impl Settings {
         Ok(rewritten)
     }
 
+    /// Returns whether the message is an event, which a policy would divert to users without the tag `monitoring`.
+    pub(super) fn diverts_event(&self, stored: &Stored) -> bool {
+        self.is_by_policy && crate::names::is_event_exchange(&self.vhost, &stored.message.exchange)
+    }
+
     /// Reads what that queue says; `None` when it is gone, or does not ask for dead letters any more.
     pub(crate) fn of(machine: &Machine, queue: QueueId) -> Option<Self> {
         let queue = machine.queue_by_id(queue)?;
@@ -72,7 +79,10 @@ impl Settings {
             strategy
             @ (DeadLetterStrategy::Park | DeadLetterStrategy::AtMostOnce | DeadLetterStrategy::AtLeastOnce) => strategy,
         };
+        let lacks = |argument| queue.arguments.get(argument).is_none();
+        let is_key_by_policy = effective.dead_letter_routing_key.is_some() && lacks("x-dead-letter-routing-key");
         Some(Settings {
+            is_by_policy: lacks("x-dead-letter-exchange") || is_key_by_policy,
             vhost: queue.vhost.clone(),
             queue: queue.name.clone(),
             way: if queue.is_state() {

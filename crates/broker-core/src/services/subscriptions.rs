@@ -139,6 +139,11 @@ impl Services {
         } else if let Event::QueueDeleted { queue, .. } = event {
             self.access().queue_deleted(*queue);
         } else if let Event::Bound(binding) = event
+            && crate::names::is_event_exchange(&binding.vhost, &binding.source)
+        {
+            self.access().changed();
+            self.registry().post_to(|_| true, || Mail::RightsChanged);
+        } else if let Event::Bound(binding) = event
             && let Destination::Queue(queue) = binding.destination
             && machine.queue_by_id(queue).is_some_and(Queue::is_named_subscription)
         {

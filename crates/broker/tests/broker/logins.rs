@@ -8,8 +8,7 @@ use std::{
 use amqp_codec::{Method, ReplyCode, methods::connection};
 use aws_lc_rs::pbkdf2;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use broker_core::{AdminError, Broker, ClientCertificate, Secured, passwords};
-use capabilities::DataFormat;
+use broker_core::{Broker, ClientCertificate, Secured, passwords};
 use hmac::{Hmac, KeyInit, Mac};
 use metadata::{Command, HashAlgorithm, PasswordHash, PutUser};
 use sha2::{Digest, Sha256};

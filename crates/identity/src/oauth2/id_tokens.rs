@@ -7,8 +7,8 @@ pub(crate) fn is_id_token(claims: &Value) -> bool {
     let is_marked = claims["typ"] == "ID"
         || claims["token_use"] == "id"
         || claims["jti"].as_str().is_some_and(|id| id.starts_with("ID."));
-    // Dex's access tokens have the form of its ID tokens, with `nonce` and `at_hash`.
-    is_marked || (!claims["nonce"].is_null() && ["scope", "scp", "at_hash"].iter().all(|name| claims[name].is_null()))
+    let has = |name: &&str| !claims[name].is_null();
+    is_marked || (["nonce", "at_hash", "c_hash"].iter().any(has) && !["scope", "scp"].iter().any(has))
 }
 
 /// Returns whether an ID token would log in at a back end that requires this audience.
@@ -36,7 +36,7 @@ mod tests {
             ("Okta's", json!({"aud": ["ui"], "nonce": "n", "at_hash": "h", "jti": "ID.1"}), true),
             ("Entra ID's", json!({"aud": "ui", "nonce": "n"}), true),
             ("an access token", json!({"aud": "ui", "nonce": "n", "scope": "openid"}), false),
-            ("Dex's access token", json!({"aud": "ui", "nonce": "n", "at_hash": "h"}), false),
+            ("one with the hash of its access token", json!({"aud": "ui", "at_hash": "h"}), true),
             ("that of a service account", json!({"aud": "ui"}), false),
             ("another client's", json!({"aud": "mq", "nonce": "n", "typ": "ID"}), true),
         ] {
@@ -46,10 +46,10 @@ mod tests {
 
     #[test]
     fn an_id_token_that_is_not_refused_counts_as_a_secret() {
-        let (plain, of_dex) = (json!({"aud": "ui", "nonce": "n"}), json!({"aud": "ui", "nonce": "n", "at_hash": "h"}));
+        let (plain, unmarked) = (json!({"aud": "ui", "nonce": "n"}), json!({"aud": "ui"}));
         assert!(!would_log_in(&plain, Some("ui"), false));
         assert!(would_log_in(&plain, None, true));
-        assert!(would_log_in(&of_dex, Some("ui"), false));
-        assert!(!would_log_in(&of_dex, Some("mq"), false));
+        assert!(would_log_in(&unmarked, Some("ui"), false));
+        assert!(!would_log_in(&unmarked, Some("mq"), false));
     }
 }

@@ -64,7 +64,7 @@ fn opens_metrics(app: &App, request: &Request) -> bool {
     let sent = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
     let bearer = sent.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, sent)| sent.trim());
     app.login_methods.public_metrics
-        || (extensions.get::<MetricsPort>().is_some() && is_local(headers, extensions))
+        || (extensions.get::<MetricsPort>().is_some() && is_local(request.uri(), headers, extensions))
         || (!token.is_empty() && bearer.is_some_and(|sent| is_same(sent.as_bytes(), token.as_bytes())))
 }
 

@@ -233,7 +233,8 @@ impl Caller {
             // The response is that of a wrong password, so it does not name the users that may have one.
             return Err(refused());
         }
-        let is_relayed = || peer.ip().to_canonical().is_loopback() && !is_local(&parts.headers, &parts.extensions);
+        let is_relayed =
+            || peer.ip().to_canonical().is_loopback() && !is_local(&parts.uri, &parts.headers, &parts.extensions);
         if app.broker.config().loopback_users.has_login(name, password) && is_relayed() {
             let why = "this login works only via localhost, and not through a proxy or under another host name";
             log_refusal(name, peer, mechanism, why);

@@ -6,8 +6,7 @@ use axum::extract::{Path, State};
 use broker_core::SCRAM_SECRET;
 use links::{Component, store::Definition};
 use metadata::{
-    Change, ClusterLimit, Command, DeleteParameter, PutGlobalParameter, PutParameter, Reply, SetVhostLimit, VhostLimit,
-    VhostLimits,
+    Change, Command, DeleteParameter, PutGlobalParameter, PutParameter, Reply, SetVhostLimit, VhostLimit, VhostLimits,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -21,13 +20,13 @@ use super::{
 };
 use crate::{
     app::App,
-    definitions::{
-        HASH,
-        parameters::{self as listed, Parameter},
-    },
+    definitions::parameters::{self as listed, Parameter},
     list::ListQuery,
     outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
-    route_table::{Access::Policymaker, Routes},
+    route_table::{
+        Access::{Administrator, Policymaker},
+        Routes,
+    },
 };
 
 /// The global parameter by which RabbitMQ tells clusters apart.
@@ -59,8 +58,8 @@ pub(super) fn routes() -> Routes {
         .get(Policymaker, "Lists the global parameters", global_list)
         .at("/global-parameters/{name}")
         .get(Policymaker, "Shows a global parameter", global_one)
-        .put(Policymaker, "Sets a global parameter; only administrators can set cluster limits", global_put)
-        .delete(Policymaker, "Deletes a global parameter", global_delete)
+        .put(Administrator, "Sets a global parameter", global_put)
+        .delete(Administrator, "Deletes a global parameter", global_delete)
 }
 
 pub(crate) async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
@@ -177,17 +176,6 @@ async fn set_limits(app: &App, caller: &Caller, vhost: &ShortStr, name: &str, va
     if is_new && !wanted.is_empty() { answer_put(&Reply::Done(Change::Created)) } else { no_content() }
 }
 
-/// Checks that the caller may change a global parameter. What limits the cluster, and what nodes keep there for themselves,
-/// is for administrators. So are those that concern all tenants.
-fn may_change(caller: &Caller, name: &str) -> Result<(), Failure> {
-    let limits = [ClusterLimit::Queues, ClusterLimit::Exchanges, ClusterLimit::Vhosts];
-    let own = [HASH, SCRAM_SECRET, CLUSTER_ID];
-    if own.contains(&name) || names_tenants(name) || limits.iter().any(|limit| limit.as_str() == name) {
-        return caller.administrates();
-    }
-    Ok(())
-}
-
 /// Checks that the caller may see a global parameter: one is a secret, and some name other tenants.
 fn may_see(caller: &Caller, name: &str) -> Result<(), Failure> {
     if name == SCRAM_SECRET || names_tenants(name) { caller.administrates() } else { Ok(()) }
@@ -225,17 +213,14 @@ fn globals(app: &App, is_wanted: impl Fn(&str) -> bool) -> Vec<(String, String)>
 
 pub(crate) async fn global_put(
     State(app): State<App>,
-    caller: Caller,
     Path(name): Path<String>,
     Body(ParameterBody { value }): Body<ParameterBody>,
 ) -> Outcome {
-    may_change(&caller, &name)?;
     let put = PutGlobalParameter { name: short("the parameter's name", &name)?, value: value.to_string() };
     answer_put(&app.broker.change(Command::PutGlobalParameter(put)).await?)
 }
 
-pub(crate) async fn global_delete(State(app): State<App>, caller: Caller, Path(name): Path<String>) -> Outcome {
-    may_change(&caller, &name)?;
+pub(crate) async fn global_delete(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     let name = short("the parameter's name", &name)?;
     gone(&app.broker.change(Command::DeleteGlobalParameter { name }).await?)
 }

@@ -173,6 +173,9 @@ impl Caller {
             Target::Exchange(name) => (Kind::Exchange, name),
         };
         self.may(app, Access::Write, kind, (vhost, name)).await?;
+        if kind == Kind::Queue {
+            self.refuse_subscription(name)?;
+        }
         self.may(app, Access::Read, Kind::Exchange, (vhost, source)).await?;
         self.may_use_topic(app, Access::Read, vhost, source, key).await
     }
@@ -220,6 +223,7 @@ impl Caller {
     /// As [`Caller::may`].
     pub(super) async fn may_move_to(&self, app: &App, vhost: &ShortStr, name: &ShortStr) -> Result<(), Failure> {
         self.may(app, Access::Write, Kind::Exchange, (vhost, &ShortStr::EMPTY)).await?;
+        self.refuse_subscription(name)?;
         if app.broker.security().checks_default_exchange {
             self.may(app, Access::Write, Kind::Queue, (vhost, name)).await?;
         }
@@ -227,6 +231,11 @@ impl Caller {
         let policies =
             machine.queue(vhost.as_bytes(), name.as_bytes()).and_then(|queue| machine.applied_to_queue(queue));
         policies.and_then(|policies| policies.value(senders::REQUIRED)).map_or(Ok(()), |_| self.administrates())
+    }
+
+    fn refuse_subscription(&self, queue: &ShortStr) -> Result<(), Failure> {
+        let refusal = self.limited().and_then(|_| broker_core::subscription_refusal(queue));
+        refusal.map_or(Ok(()), |text| Err(Failure::access_refused(text)))
     }
 
     /// Returns the user whose permissions count; `None` for administrators.

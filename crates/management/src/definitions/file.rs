@@ -16,7 +16,7 @@ use std::{
 
 use broker_core::{AdminError, Broker};
 use metadata::{Command, PutGlobalParameter};
-use replication::{Metadata, Replication};
+use replication::Replication;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use telemetry::audit::{self, Who};
@@ -24,8 +24,13 @@ use tokio::time::Instant;
 use types::ShortStr;
 
 use super::{
-    HASH, ImportError, Planned, Step, import::Planner, import_text, link_mode::LinkMode, read_text, run::check_text,
-    source, to_utf8, turn::ImportProgress,
+    HASH, ImportError, Planned, Step,
+    import::Planner,
+    read_text,
+    run::{Pass, check_text, import_pass},
+    source, to_utf8,
+    turn::ImportProgress,
+    withheld::Withheld,
 };
 
 /// Pause between two looks at what other nodes do, and between two tries.
@@ -143,7 +148,7 @@ impl Definitions {
             tracing::info!(file = %self.file.path.display(), "the definitions file has not changed since its last import, skipping it");
             Ok(())
         } else {
-            self.import_now(broker, replication).await
+            self.import_now(broker).await
         };
         turn.end();
         imported
@@ -155,11 +160,16 @@ impl Definitions {
         self.file.skip_if_unchanged && machine.global_parameter(HASH.as_bytes()) == Some(self.hash.as_str())
     }
 
-    async fn import_now(&self, broker: &Broker, replication: &Replication) -> Result<(), DefinitionsError> {
-        let mut refused = 0;
-        for document in &self.documents {
-            let imported = document.import(broker, self.file.strict).await;
-            refused += imported.map_err(|cause| DefinitionsError::new(&document.path, cause))?;
+    async fn import_now(&self, broker: &Broker) -> Result<(), DefinitionsError> {
+        // A file may have the topic permissions that narrow the permissions in another.
+        let first: &[Pass] =
+            if self.documents.len() > 1 { &[Pass::VhostsAndUsers, Pass::TopicPermissions] } else { &[] };
+        let mut withheld = Withheld::default();
+        for pass in first.iter().copied().chain([Pass::All]) {
+            for document in &self.documents {
+                let imported = document.import(broker, self.file.strict, (pass, &mut withheld)).await;
+                imported.map_err(|cause| DefinitionsError::new(&document.path, cause))?;
+            }
         }
         let put = PutGlobalParameter { name: ShortStr::from_static(HASH), value: self.hash.clone() };
         let saved = broker.change(Command::PutGlobalParameter(put)).await;
@@ -168,13 +178,18 @@ impl Definitions {
 }
 
 impl Document {
-    /// Imports the file, and returns the number of refused items.
-    async fn import(&self, broker: &Broker, strict: bool) -> Result<usize, Cause> {
+    /// Imports a part of the file. Only the pass with all of it is reported.
+    async fn import(
+        &self,
+        broker: &Broker,
+        strict: bool,
+        (pass, withheld): (Pass, &mut Withheld),
+    ) -> Result<(), Cause> {
         let file = self.path.display();
         let give_up = Instant::now() + IMPORT_TIMEOUT;
         let document = read_text(&self.content).map_err(Cause::Wrong)?;
         let imported = loop {
-            match import_text(broker, document, None, LinkMode::default()).await {
+            match import_pass(broker, document, (pass, withheld)).await {
                 Ok(imported) => break imported,
                 // What was done is done; again it changes nothing.
                 Err(ImportError::Unavailable(why)) if Instant::now() < give_up => {
@@ -184,13 +199,16 @@ impl Document {
                 Err(error) => return Err(error.into()),
             }
         };
+        if pass != Pass::All {
+            return Ok(());
+        }
         imported.log(&file.to_string());
         let detail = format!("{file}: {} items, {} refused", imported.items, imported.refused_count());
         audit::changed(&Who::node(), "import definitions", &detail, Ok(()));
         if strict {
             imported.whole()?;
         }
-        Ok(imported.refused_count())
+        Ok(())
     }
 }
 

@@ -6,12 +6,7 @@ mod sections;
 mod settings;
 mod topology;
 
-use std::{
-    cell::{Cell, RefCell},
-    collections::BTreeMap,
-    iter::Enumerate,
-    mem,
-};
+use std::{cell::Cell, collections::BTreeMap, iter::Enumerate, mem};
 
 use auth::Credentials;
 use metadata::Command;
@@ -21,8 +16,9 @@ use types::{FieldTable, ShortStr};
 use super::{
     Refused,
     document::{Elements, Text},
+    withheld::Withheld,
 };
-use item::{Frame, Item, Result, Withheld};
+use item::{Frame, Item, Result};
 use sections::UnknownKeys;
 
 /// The vhost of items that name none, in a document that does not say which vhost it is from.
@@ -66,6 +62,8 @@ pub(crate) struct QueueDefinition {
 /// The steps that import an item, and what is wrong with it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Plan {
+    /// The permissions that must not be imported after this.
+    pub(crate) withheld: Withheld,
     /// The steps, in the order in which they depend on each other.
     pub(crate) steps: Vec<Planned>,
     /// The items that cannot be understood.
@@ -166,8 +164,12 @@ impl<'a> Planner<'a> {
             }
             is_read
         };
-        let fields =
+        let mut fields =
             document.fields(is_known).ok_or_else(|| refused("definitions", "they have to be a JSON object"))?;
+        // Templates write an empty list so.
+        fields.retain(|key, text| {
+            key != TOPIC_PERMISSIONS || !text.parse().is_ok_and(|value| value == serde_json::json!({}))
+        });
         let [original, version, newer_version] = ORIGIN_KEYS.map(|key| fields.get(key)?.string());
         let original = original.and_then(|name| ShortStr::copy_from(&name).ok());
         if only.is_none() && original.as_ref().is_some_and(ShortStr::is_empty) {
@@ -178,7 +180,6 @@ impl<'a> Planner<'a> {
             only,
             home: original.unwrap_or_else(|| ShortStr::from_static(HOME)),
             without_vhost: Cell::new(0),
-            withheld: RefCell::new(Withheld { is_everybody: unknown.has_topics, ..Withheld::default() }),
             is_md5: version.or(newer_version).is_some_and(|version| had_only_md5(&version)),
         };
         Ok(Planner {
@@ -207,8 +208,8 @@ impl<'a> Planner<'a> {
     }
 
     /// Refuses a part of a list. If that has topic permissions, nobody can tell whose rights it was to narrow.
-    fn unreadable(&self, list: &str, what: &str, why: &str) -> Refused {
-        self.frame.withheld.borrow_mut().is_everybody |= list == TOPIC_PERMISSIONS;
+    fn unreadable(plan: &mut Plan, list: &str, what: &str, why: &str) -> Refused {
+        plan.withheld.is_everybody |= list == TOPIC_PERMISSIONS;
         refused(what, why)
     }
 
@@ -221,7 +222,7 @@ impl<'a> Planner<'a> {
                 let items = list.map_or_else(|| Some(Elements::default()), |list| list.items());
                 let Some(items) = items else {
                     self.list += 1;
-                    return Some(Err(self.unreadable(key, key, "they have to be a list")));
+                    return Some(Err(Self::unreadable(plan, key, key, "they have to be a list")));
                 };
                 self.items = Some(items.enumerate());
             }
@@ -229,8 +230,8 @@ impl<'a> Planner<'a> {
                 let what = format!("{key}[{at}]");
                 return Some(match text.is_object().then(|| text.parse()) {
                     Some(Ok(Value::Object(fields))) => read(&Item { what, fields: &fields, frame: &self.frame }, plan),
-                    Some(Err(why)) => Err(self.unreadable(key, &what, &why)),
-                    Some(Ok(_)) | None => Err(self.unreadable(key, &what, "it has to be an object")),
+                    Some(Err(why)) => Err(Self::unreadable(plan, key, &what, &why)),
+                    Some(Ok(_)) | None => Err(Self::unreadable(plan, key, &what, "it has to be an object")),
                 });
             }
             (self.list, self.items) = (self.list + 1, None);

@@ -10,7 +10,9 @@ use serde::Serialize;
 use serde_json::Value;
 use types::ShortStr;
 
-use super::{Planned, QueueDefinition, Step, document::Text, import::Planner, link_mode::LinkMode, read_text};
+use super::{
+    Planned, QueueDefinition, Step, document::Text, import::Planner, link_mode::LinkMode, read_text, withheld::Withheld,
+};
 
 /// AMQP's reply code for something that does not exist.
 const NOT_FOUND: u16 = 404;
@@ -150,13 +152,43 @@ pub(crate) async fn import_text(
     vhost: Option<&ShortStr>,
     links: LinkMode,
 ) -> Result<Imported, ImportError> {
-    run(broker, document, vhost, Mode::Import(links)).await
+    run(broker, document, vhost, Mode::Import(links), (Pass::All, &mut Withheld::default())).await
+}
+
+/// Imports a part of one of several documents that are imported together.
+pub(super) async fn import_pass(
+    broker: &Broker,
+    document: Text<'_>,
+    pass: (Pass, &mut Withheld),
+) -> Result<Imported, ImportError> {
+    run(broker, document, None, Mode::Import(LinkMode::default()), pass).await
+}
+
+/// The steps of a document that are carried out. Each pass over several documents needs the one before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pass {
+    VhostsAndUsers,
+    TopicPermissions,
+    All,
+}
+
+impl Pass {
+    fn has(self, step: &Step) -> bool {
+        let command = if let Step::Change(command) = step { Some(&**command) } else { None };
+        match self {
+            Pass::VhostsAndUsers => {
+                matches!(step, Step::User(..)) || matches!(command, Some(Command::PutVhost(_) | Command::PutUser(_)))
+            }
+            Pass::TopicPermissions => matches!(command, Some(Command::SetTopicPermissions(_))),
+            Pass::All => true,
+        }
+    }
 }
 
 /// Returns what an import would refuse and warn about, and changes nothing.
 pub(crate) async fn preview(broker: &Broker, document: Text<'_>) -> Result<Imported, ImportError> {
     let copy = Box::new(broker.read_metadata().clone());
-    run(broker, document, None, Mode::Preview(copy)).await
+    run(broker, document, None, Mode::Preview(copy), (Pass::All, &mut Withheld::default())).await
 }
 
 enum Mode {
@@ -165,11 +197,21 @@ enum Mode {
     Preview(Box<Machine>),
 }
 
+impl Mode {
+    fn has_user(&self, broker: &Broker, user: &ShortStr) -> bool {
+        match self {
+            Mode::Import(_) => broker.read_metadata().user(user.as_bytes()).is_some(),
+            Mode::Preview(machine) => machine.user(user.as_bytes()).is_some(),
+        }
+    }
+}
+
 async fn run(
     broker: &Broker,
     document: Text<'_>,
     vhost: Option<&ShortStr>,
     mut mode: Mode,
+    (pass, withheld): (Pass, &mut Withheld),
 ) -> Result<Imported, ImportError> {
     let plans = Planner::new(document, vhost).map_err(|error| ImportError::Refused(error.to_string()))?;
     // What is wrong with the document is listed before what the cluster has refused.
@@ -177,8 +219,9 @@ async fn run(
     let mut notices: Vec<&str> = Vec::new();
     for plan in plans {
         read.note(plan.refused, plan.warnings);
-        for step in plan.steps {
-            if let Some(notice) = carry_out(broker, step, &mut mode, &mut done).await?
+        withheld.add(plan.withheld);
+        for step in plan.steps.into_iter().filter(|planned| pass.has(&planned.step)) {
+            if let Some(notice) = carry_out(broker, step, &mut mode, withheld, &mut done).await?
                 && !notices.contains(&notice)
             {
                 notices.push(notice);
@@ -205,8 +248,17 @@ async fn carry_out(
     broker: &Broker,
     Planned { what, step }: Planned,
     mode: &mut Mode,
+    withheld: &mut Withheld,
     imported: &mut Imported,
 ) -> Result<Option<&'static str>, ImportError> {
+    if matches!(&step, Step::Change(command) if matches!(&**command, Command::SetPermissions(set) if withheld.has(set)))
+    {
+        let reason =
+            "topic permissions that may narrow them are refused, misspelled or without a vhost: correct those first"
+                .to_owned();
+        imported.note(vec![Refused { item: what, reason }], Vec::new());
+        return Ok(None);
+    }
     let subject = Subject::of(&step);
     let done = match mode {
         Mode::Preview(machine) => try_on(machine, broker, step),
@@ -227,6 +279,11 @@ async fn carry_out(
         }
         (Err(error @ (AdminError::Unavailable | AdminError::NoMajority | AdminError::Unrepaired)), _) => {
             return Err(ImportError::Unavailable(format!("{what}: {error}")));
+        }
+        (Err(AdminError::Refused { text, .. }), Subject::TopicPermissions(user)) => {
+            withheld.is_everybody |= !mode.has_user(broker, &user);
+            withheld.users.insert((user, None));
+            imported.note(vec![Refused { item: what, reason: text }], Vec::new());
         }
         (Err(AdminError::Refused { code, text }), subject) => match subject.excuse(broker, code) {
             Some(excuse) => imported.note(Vec::new(), vec![format!("{what}: {excuse}: {text}")]),
@@ -287,6 +344,7 @@ fn keep_first<T>(kept: &mut Vec<T>, more: Vec<T>) -> usize {
 
 /// The thing that a step is about, for the kinds of which more must be known than whether the step succeeded.
 enum Subject {
+    TopicPermissions(ShortStr),
     Vhost(ShortStr),
     Exchange(ShortStr, ShortStr),
     Queue(ShortStr, ShortStr),
@@ -305,6 +363,7 @@ impl Subject {
                 Command::PutVhost(c) => Subject::Vhost(c.vhost.clone()),
                 Command::DeclareExchange(c) => Subject::Exchange(c.vhost.clone(), c.name.clone()),
                 Command::Bind(_) => Subject::Binding,
+                Command::SetTopicPermissions(c) => Subject::TopicPermissions(c.user.clone()),
                 Command::PutUser(c) if c.user == GUEST => Subject::Guest,
                 Command::PutGlobalParameter(c) if c.name == Machine::CLUSTER_NAME => Subject::ClusterName,
                 _ => Subject::Other,
@@ -323,7 +382,11 @@ impl Subject {
             Subject::Queue(vhost, name) => machine.queue(vhost.as_bytes(), name.as_bytes()).is_some(),
             // RabbitMQ exports the bindings of exclusive queues, but not these queues.
             Subject::Binding => return (code == NOT_FOUND).then_some("it was skipped"),
-            Subject::Vhost(_) | Subject::Guest | Subject::ClusterName | Subject::Other => false,
+            Subject::Vhost(_)
+            | Subject::TopicPermissions(_)
+            | Subject::Guest
+            | Subject::ClusterName
+            | Subject::Other => false,
         };
         is_there.then_some("it exists already and was not changed")
     }

@@ -308,7 +308,7 @@ async fn definitions_come_as_json_or_as_a_form() {
     let (_fake, server) = site().await;
     let vhost = |name: &str| json!({"vhosts": [{"name": name}]}).to_string();
     assert_eq!(upload(&server, "", "file", &vhost("by form")).await, 204);
-    assert_eq!(upload(&server, "origin: http://x\r\n", "file", &vhost("by form")).await, 204);
+    assert_eq!(upload(&server, "origin: http://localhost\r\n", "file", &vhost("by form")).await, 204);
     assert_eq!(upload(&server, "origin: http://y\r\n", "file", &vhost("by form")).await, 401);
     assert_eq!(upload(&server, "", "other", &vhost("by form")).await, 400);
     check(

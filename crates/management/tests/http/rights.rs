@@ -92,7 +92,6 @@ const TABLE: &[(Access, &[&str])] = &[
             "GET /api/vhost-limits",
             "GET /api/user-limits",
             "GET /api/quorate/limits",
-            "GET /api/user-limits/{user}",
             "GET /api/extensions",
             "GET /api/policies",
             "GET /api/operator-policies",
@@ -214,8 +213,6 @@ const TABLE: &[(Access, &[&str])] = &[
             "GET /api/parameters/{component}/{vhost}",
             "GET /api/global-parameters",
             "GET /api/global-parameters/{name}",
-            "PUT /api/global-parameters/{name}",
-            "DELETE /api/global-parameters/{name}",
             "GET /api/parameters",
             "GET /api/parameters/{component}/{vhost}/{name}",
             "PUT /api/parameters/{component}/{vhost}/{name}",
@@ -243,6 +240,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "GET /api/nodes/{node}/memory/ets/{filter}",
             "GET /api/nodes/{node}/memory/ets/relative",
             "GET /api/resource-limits",
+            "GET /api/user-limits/{user}",
             "GET /api/quorate/user-limits/{user}",
             "GET /api/cluster",
             "GET /api/cluster/shards",
@@ -273,6 +271,8 @@ const TABLE: &[(Access, &[&str])] = &[
         Administrator,
         &[
             "GET /api/cluster/secret",
+            "PUT /api/global-parameters/{name}",
+            "DELETE /api/global-parameters/{name}",
             "GET /api/quorate/keys",
             "POST /api/quorate/keys",
             "DELETE /api/quorate/keys/{name}",
@@ -471,7 +471,7 @@ async fn each_route_lets_in_whom_it_should_and_nobody_else() {
                         continue;
                     }
                     // A parameter list shows what the caller may see, and is for all who set policies. So are global parameters.
-                    let is_list = (route.starts_with("GET") || route.contains("global-parameters"))
+                    let is_list = route.starts_with("GET")
                         && !route.contains("{vhost}")
                         && *access == Policymaker
                         && tag == "policymaker";
@@ -647,6 +647,11 @@ async fn the_default_password_is_refused_through_a_proxy_and_for_another_site() 
             let expected = if is_local_only && is_relayed { 401 } else { 200 };
             assert_eq!(send(&server, &request).await.0, expected, "{login} with {headers}");
         }
+        let request = format!(
+            "GET http://page.example/api/whoami HTTP/1.0\r\nauthorization: Basic {}\r\n\r\n",
+            STANDARD.encode(login)
+        );
+        assert_eq!(send(&server, &request).await.0 == 401, is_local_only, "{login}");
     }
 }
 
@@ -683,5 +688,14 @@ async fn a_topic_permission_that_an_import_refuses_opens_no_topic() {
         });
         ask(&server, admin, "POST /api/definitions", &definitions.to_string()).await;
         assert_eq!(may(user).await, is_allowed, "{user}");
+    }
+    for (user, topic_user, vhost) in [("a", "a", json!("misspelled")), ("b", "misspelled", json!("/"))] {
+        put_user(&fake, user, &[]);
+        let definitions = json!({
+            "permissions": [{"user": user, "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}],
+            "topic_permissions": [{"user": topic_user, "vhost": vhost, "exchange": "amq.topic", "write": "^b", "read": "^b"}],
+        });
+        assert_eq!(ask(&server, admin, "POST /api/definitions", &definitions.to_string()).await.0, 400);
+        assert!(!may(user).await, "{user}");
     }
 }

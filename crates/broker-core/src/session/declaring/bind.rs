@@ -101,7 +101,17 @@ fn check_rights(cx: &mut Context<'_, impl Protocol>, asked: &Binding) -> Result<
             let text = "cannot bind or unbind to a volatile (direct reply-to) queue";
             return Err(Failure::access_refused(text));
         }
-        Destination::Queue(name) => cx.shared.client.check(Access::Write, Kind::Queue, name)?,
+        Destination::Queue(name) => {
+            let client = &mut cx.shared.client;
+            client.check(Access::Write, Kind::Queue, name)?;
+            // An MQTT client binds only its own queues.
+            if !client.has_client_id()
+                && let Some(text) = names::subscription_refusal(name)
+                && !client.administers()
+            {
+                return Err(Failure::access_refused(text));
+            }
+        }
         Destination::Exchange(name) => {
             cx.shared.client.check(Access::Write, Kind::Exchange, name)?;
             refuse_default(name)?;

@@ -252,11 +252,11 @@ fn apply_options(
 fn check_destinations(shared: &mut Shared, publish: &Publish, more_keys: &[Bytes]) -> Result<(), Failure> {
     // The default exchange may be another's alternate.
     let is_by_name = publish.exchange.is_empty() || shared.routes.further_exchanges().any(ShortStr::is_empty);
-    let key = &publish.routing_key;
-    if is_by_name && types::mqtt_queues::is_subscription(key.as_bytes()) && !shared.client.administers() {
-        return Err(Failure::access_refused(format!(
-            "queue '{key}' belongs to an MQTT subscription: publish to the exchange of its topic instead"
-        )));
+    if is_by_name
+        && let Some(text) = crate::subscription_refusal(&publish.routing_key)
+        && !shared.client.administers()
+    {
+        return Err(Failure::access_refused(text));
     }
     if is_by_name && shared.client.services.security().checks_default_exchange {
         let more = more_keys.iter().filter_map(|key| ShortStr::from_bytes(key.clone()).ok());

@@ -89,6 +89,9 @@ async fn the_default_exchange_takes_no_message_into_a_session() {
     }
     forger.publish("", QUEUE, "m");
     assert_eq!(forger.expect::<channel::Close>().await.reply_code, ReplyCode::AccessRefused.code());
+    let mut forger = app(&broker).await;
+    forger.send(1, binding(QUEUE));
+    assert_eq!(forger.expect::<channel::Close>().await.reply_code, ReplyCode::AccessRefused.code());
     assert_eq!(publishes(&owner.take().await), 0);
 }
 

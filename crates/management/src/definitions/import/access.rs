@@ -108,10 +108,6 @@ fn password_hash(item: &Item<'_>, what: &str, plan: &mut Plan) -> Result<Option<
 
 pub(super) fn permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     let (user, vhost) = (item.name("user")?, item.vhost()?);
-    let withheld = item.frame.withheld.borrow();
-    if withheld.is_everybody || withheld.users.contains(&user) {
-        return Err(item.error("topic permissions that may narrow them cannot be understood: correct those first"));
-    }
     let pattern = |key| checked_pattern(item, key);
     let permissions =
         Permissions { configure: pattern("configure")?, write: pattern("write")?, read: pattern("read")? };
@@ -120,11 +116,13 @@ pub(super) fn permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     Ok(())
 }
 
-/// Without a topic permission a user has all topics, so a refused one cannot just be left out.
 pub(super) fn topic_permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
-    let user = item.name("user").inspect_err(|_| item.frame.withheld.borrow_mut().is_everybody = true)?;
+    let user = item.name("user").inspect_err(|_| plan.withheld.is_everybody = true)?;
     let place = item.vhost().and_then(|vhost| Ok((vhost, item.name_or_empty("exchange")?)));
-    let (vhost, exchange) = place.inspect_err(|_| item.frame.withheld.borrow_mut().users.extend([user.clone()]))?;
+    let (vhost, exchange) = place.inspect_err(|_| plan.withheld.users.extend([(user.clone(), None)]))?;
+    if item.frame.only.is_none() && item.text("vhost")?.is_none() {
+        plan.withheld.users.insert((user.clone(), Some(vhost.clone())));
+    }
     let (write, read) = (topic_pattern(item, "write"), topic_pattern(item, "read"));
     let or_nothing = |pattern: &Result<String>| pattern.as_deref().unwrap_or(NO_TOPIC).to_owned();
     let permissions = TopicPermissions { write: or_nothing(&write), read: or_nothing(&read) };

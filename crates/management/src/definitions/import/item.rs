@@ -1,9 +1,6 @@
 //! Reads the fields of one item of a document.
 
-use std::{
-    cell::{Cell, RefCell},
-    collections::BTreeSet,
-};
+use std::cell::Cell;
 
 use serde_json::{Map, Value};
 use types::{FieldTable, ShortStr};
@@ -25,8 +22,6 @@ pub(super) struct Frame<'a> {
     pub(super) home: ShortStr,
     /// Number of items that named no vhost.
     pub(super) without_vhost: Cell<usize>,
-    /// Who gets no permissions from this import.
-    pub(super) withheld: RefCell<Withheld>,
     /// Whether password hashes that name no algorithm are MD5.
     pub(super) is_md5: bool,
 }
@@ -138,11 +133,4 @@ impl Item<'_> {
     pub(super) fn json(&self) -> Result<String> {
         self.fields.get("value").map(Value::to_string).ok_or_else(|| self.error("'value' is missing"))
     }
-}
-
-/// The users whose permissions are not imported, because a topic permission that was to narrow them cannot be understood.
-#[derive(Debug, Default)]
-pub(super) struct Withheld {
-    pub(super) users: BTreeSet<ShortStr>,
-    pub(super) is_everybody: bool,
 }

@@ -16,7 +16,7 @@ pub(super) struct UnknownKeys {
     first: Vec<String>,
     count: usize,
     /// Set if one is probably meant to be `topic_permissions`.
-    pub(super) has_topics: bool,
+    has_topics: bool,
 }
 
 impl UnknownKeys {
@@ -26,7 +26,7 @@ impl UnknownKeys {
             return;
         }
         self.count += 1;
-        self.has_topics |= key.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("topic"));
+        self.has_topics |= ["topic", "perm"].iter().all(|part| key.to_ascii_lowercase().contains(part));
         if self.first.len() < NAMED_MAX {
             self.first.push(key.chars().take(KEY_CHARS_MAX).collect());
         }
@@ -40,7 +40,8 @@ impl Planner<'_> {
         if !self.is_of_one_vhost && !names.iter().any(|name| self.fields.contains_key(*name)) {
             plan.refused.push(refused("definitions", &format!("they have none of the sections {}", names.join(", "))));
         }
-        let UnknownKeys { first, count, .. } = &self.unknown;
+        let UnknownKeys { first, count, has_topics } = &self.unknown;
+        plan.withheld.is_everybody |= has_topics;
         if *count > 0 {
             plan.warnings.push(format!("unknown sections were skipped ({count}): '{}'", first.join("', '")));
         }
