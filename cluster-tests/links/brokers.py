@@ -87,7 +87,7 @@ class Cluster(Broker):
     def start(self) -> None:
         """Starts the nodes that are not running, and waits until all are ready."""
         self.launch(*self.ports.keys() - self.processes.keys())
-        until(lambda: all(map(self._is_ready, self.ports)), f"the nodes in {self.folder}")
+        until(lambda: all(map(self.is_ready, self.ports)), f"the nodes in {self.folder}")
 
     def launch(self, *names: str, binary: str | None = None, **variables: str) -> None:
         """Starts these nodes, without waiting for them."""
@@ -150,7 +150,7 @@ class Cluster(Broker):
         ports = self.ports[min(self.processes, default="n1")]
         self.http, self.amqp = ports["http"], ports["amqp"]
 
-    def _is_ready(self, name: str) -> bool:
+    def is_ready(self, name: str) -> bool:
         assert self.processes[name].poll() is None, (self.folder / f"{name}.log").read_text()[-1000:]
         try:
             with contextlib.closing(

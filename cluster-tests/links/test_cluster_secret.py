@@ -115,13 +115,37 @@ def test_emptied_nodes_wait_for_their_cluster_until_they_are_reset(machines, sit
     assert [vhost["name"] for vhost in machines.api("GET", "vhosts")] == ["/"]
 
 
-def test_a_first_node_without_seeds_finds_its_members_again(tmp_path):
-    cluster = Machines(tmp_path)
+def joining_the_first(folder):
+    cluster = Machines(folder)
     for name in cluster.ports:
         seeds = "" if name == "n1" else f'cluster.seeds = ["{HOST}:{cluster.ports["n1"]["peer"]}"]'
-        config = tmp_path / f"{name}.toml"
+        config = folder / f"{name}.toml"
         lines = [seeds if line.startswith("cluster.nodes") else line for line in config.read_text().splitlines()]
         config.write_text("\n".join(lines))
+    return cluster
+
+
+def test_a_node_that_has_lost_its_secret_too_stops_serving_when_its_members_return(tmp_path):
+    cluster = joining_the_first(tmp_path)
+    try:
+        cluster.start()
+        until(cluster.can_lose_a_node)
+        cluster.kill("n2", "n3")
+        cluster.wipe("n1")
+        shutil.rmtree(tmp_path / "n1.state")
+        config = tmp_path / "n1.toml"
+        config.write_text(config.read_text().replace("cluster.secret_file", "# cluster.secret_file"))
+        cluster.launch("n1")
+        until(lambda: cluster.is_ready("n1"))
+        cluster.launch("n2")
+        until(lambda: "second_cluster" in cluster.problems(), cluster.problems)
+        assert not cluster.is_ready("n1")
+    finally:
+        cluster.kill()
+
+
+def test_a_first_node_without_seeds_finds_its_members_again(tmp_path):
+    cluster = joining_the_first(tmp_path)
     try:
         cluster.start()
         site = Site(cluster)

@@ -62,4 +62,12 @@ mod tests {
             assert_eq!(Level::new(level).format().number(), format);
         }
     }
+
+    #[test]
+    fn only_nodes_of_the_previous_release_and_later_ones_are_peers() {
+        assert!(Level::new(10).check_peer().unwrap_err().contains("upgrade all nodes to 0.5.0 first"));
+        for level in [11, 12, 13] {
+            assert_eq!(Level::new(level).check_peer(), Ok(()));
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use capabilities::Capability;
-use replication::{Metadata, Replication};
+use replication::{Metadata, OwnState, Replication};
 use telemetry::Seldom;
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -125,10 +125,12 @@ impl Belonging {
 /// Returns the record as the cluster has it, where `is_open` only means that its format is an old one.
 fn standing(replication: &Replication) -> Record {
     let is_open = !replication.read().has(Capability::ClosedPeerPort);
+    // A removed node that is emptied must not come back unless its settings say so.
+    let is_removed = replication.own_state() == OwnState::Gone;
     Record {
         data_dir: String::new(),
         cluster_id: hex(replication.cluster_id()),
-        peers: replication.peer_addresses(),
+        peers: if is_removed { Vec::new() } else { replication.peer_addresses() },
         is_open,
     }
 }

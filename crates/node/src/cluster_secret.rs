@@ -163,7 +163,14 @@ impl ClusterSecret {
             if is_yet_to_come && !data_dir::exists(&file)? {
                 return Ok(false);
             }
-            anyhow::Ok(self.secrets.set(config::read_secrets(&file)?)?)
+            let secrets = config::read_secrets(&file)?;
+            // At the start, the settings have warned.
+            let weakness = self.secrets.first().and_then(|_| config::weakness(&secrets));
+            let has_changed = self.secrets.set(secrets)?;
+            if has_changed && let Some(weakness) = weakness {
+                tracing::warn!("{weakness}");
+            }
+            anyhow::Ok(has_changed)
         };
         let result = read();
         *trouble = result.as_ref().err().map(|error| format!("{error:#}"));

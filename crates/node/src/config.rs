@@ -51,7 +51,7 @@ pub(crate) use self::{
     mqtt::MqttSection,
     ports::Port,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
-    secret::{read_secrets, split_secrets},
+    secret::{read_secrets, split_secrets, weakness},
     security::SendersSection,
     security::read_seal_keys,
     spelling::is_slip,

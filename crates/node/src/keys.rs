@@ -82,7 +82,10 @@ pub(crate) const KEYS: &[Key] = &[
         "listen.prometheus",
         "Address that serves only Prometheus metrics, as host:port; off: metrics are served only at listen.http",
     ),
-    key("listen.peer", "Address for connections from other nodes, as host:port"),
+    key(
+        "listen.peer",
+        "Address for connections from other nodes, as host:port; with a cluster secret, the default is all addresses if this node's own is not loopback",
+    ),
     key("listen.connections_max", "Maximum number of client connections; the node closes additional ones immediately"),
     key("tls.certificate", "PEM file with the server certificate and its chain; empty: no TLS"),
     key("tls.key", "PEM file with the certificate's private key; empty: the key is in the certificate file"),

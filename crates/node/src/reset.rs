@@ -37,7 +37,10 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     if state.forget_record()? {
         println!("The node with the data directory {shown} has forgotten its cluster, and starts as a new node.");
     } else {
-        println!("{} records no cluster for the data directory {shown}.", state.path().display());
+        println!(
+            "{} records no cluster for the data directory {shown}. If the node runs as another user, run this as that user too.",
+            state.path().display()
+        );
     }
     if !config.cluster.id.is_empty() {
         println!("To found a new cluster, also remove the setting cluster.id.");

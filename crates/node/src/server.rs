@@ -296,7 +296,16 @@ fn recall(config: &mut Config) -> anyhow::Result<(Belonging, Certificates, Hints
         .zone(config.node.zone.trim())
         .restored(&config.cluster.restored);
     // A node that is being upgraded agrees on one with the others.
-    secret.filter(|secret| !secret.secrets.is_negotiable()).map(ClusterSecret::ensure).transpose()?;
+    if let Some(secret) = secret.filter(|secret| !secret.secrets.is_negotiable()) {
+        if has_data && secret.secrets.first().is_none() {
+            let file = belonging.state.secret_file()?;
+            tracing::warn!(
+                file = %file.display(),
+                "this node has data but no cluster secret, and generates one: if it has peers, put theirs into the file"
+            );
+        }
+        secret.ensure()?;
+    }
     Ok((belonging, certificates, hints))
 }
 

@@ -71,24 +71,33 @@ impl StateDir {
     /// Finds the directory for a node that starts, and creates it.
     ///
     /// # Errors
-    /// When the one that the settings name cannot be written.
+    /// When the one that the settings name is new to the node, and cannot be written.
     pub(crate) fn open(node: &NodeSection) -> anyhow::Result<Self> {
-        let found = Self::find(node)?;
-        let error = match found.draft() {
-            Err(error) if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => error,
-            // A node has to start on a full disk, so that it can be emptied.
-            Ok(_) | Err(_) => return Ok(found),
-        };
-        let shown = found.path.display();
-        if !node.state_dir.as_os_str().is_empty() || found.secret_file().is_ok_and(|file| file.exists()) {
-            return Err(error).context(format!("cannot write to the state directory {shown}: check node.state_dir"));
+        let mut found = Self::find(node)?;
+        let inside = found.data_dir.join(IN_DATA_DIR);
+        let is_named = !node.state_dir.as_os_str().is_empty();
+        // A node has to start on a full disk, so that it can be emptied.
+        let is_full = |error: &io::Error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+        // What the directory says counts, also if nothing can be added.
+        let has_content = || found.own_file("toml").exists() || found.secret_file().is_ok_and(|file| file.exists());
+        if let Err(error) = found.draft()
+            && !is_full(&error)
+            && !has_content()
+        {
+            let shown = found.path.display();
+            if is_named {
+                return Err(error)
+                    .context(format!("cannot write to the state directory {shown}: check node.state_dir"));
+            }
+            tracing::warn!(path = %shown, %error, "cannot use the state directory");
+            found.path.clone_from(&inside);
         }
-        tracing::warn!(
-            path = %shown,
-            %error,
-            "cannot use the state directory, so this node forgets its cluster and secret if it loses its data: set node.state_dir"
-        );
-        Ok(StateDir { path: found.data_dir.join(IN_DATA_DIR), ..found })
+        if !is_named && found.path == inside {
+            tracing::warn!(
+                "this node forgets its cluster and secret if it loses its data directory: set node.state_dir"
+            );
+        }
+        Ok(found)
     }
 
     /// Returns the file that has the node's generated secret, or will have it.

@@ -43,8 +43,12 @@ pub(crate) struct Restore {
 impl Restore {
     pub(crate) fn run(&self) -> Result<ExitCode> {
         let mut config = Config::load(&self.flags)?;
-        let cluster =
-            server::replication_config(&config, &Certificates::load(&config, &StateDir::find(&config.node)?)?);
+        let certificates = Certificates::load(&config, &StateDir::find(&config.node)?)?;
+        // Without a secret it would ask in plaintext, and take a member that hangs up for one that is gone.
+        if let Some(secret) = certificates.secret.as_deref().filter(|secret| secret.secrets.first().is_none()) {
+            secret.secrets.close();
+        }
+        let cluster = server::replication_config(&config, &certificates);
         match (self.obstacle(&config, &cluster)?, &self.only_on) {
             (Some(obstacle), Some(_)) => println!("Nothing is restored: {obstacle}."),
             (Some(obstacle), None) => bail!("{obstacle}. A restore needs stopped nodes with empty data directories"),

@@ -38,8 +38,12 @@ impl Config {
     /// Makes and checks the configuration from settings that have their types.
     pub(super) fn from_settings(settings: Table) -> anyhow::Result<Self> {
         let is_set = ["product.name", "product.version"].map(|name| value_of(&settings, name).is_some());
+        let has_peer_listener = value_of(&settings, "listen.peer").is_some();
         let mut config: Config = settings.try_into().context("flags or variables are not valid")?;
         [config.product.is_name_set, config.product.is_version_set] = is_set;
+        if !has_peer_listener {
+            config.open_peer_port()?;
+        }
         config.fill_in();
         config.check()?;
         Ok(config)

@@ -23,7 +23,9 @@ pub(crate) fn split_secrets(text: &str) -> anyhow::Result<Vec<String>> {
     ensure!(secrets.len() <= SECRETS_MAX, "it has more than {SECRETS_MAX} lines, and each line is a secret");
     ensure!(secrets.iter().all(|secret| secret.len() <= LENGTH_MAX), "a line has more than {LENGTH_MAX} bytes");
     // It would be a second secret, and one that anybody can guess.
-    let is_no_secret = |line: &&str| line.starts_with("# ") || line.starts_with("```") || line.starts_with("-----");
+    let marks: &[&str] =
+        if secrets.len() == 1 { &["# ", "```", "-----"] } else { &["#", "//", ";", "```", "--", "=="] };
+    let is_no_secret = |line: &&str| marks.iter().any(|mark| line.starts_with(mark)) || line.contains(" # ");
     ensure!(!secrets.iter().any(is_no_secret), "each line is a secret: remove comments and other text");
     Ok(secrets.into_iter().map(str::to_owned).collect())
 }
@@ -37,7 +39,18 @@ pub(crate) fn read_secrets(path: &Path) -> anyhow::Result<Vec<String>> {
     secrets.with_context(|| format!("cannot use the cluster secret in {}", path.display()))
 }
 
+/// Returns a warning if one of the secrets may be guessed.
+pub(crate) fn weakness(secrets: &[String]) -> Option<String> {
+    let is_short = secrets.iter().any(|one| one.chars().count() < LENGTH_MIN);
+    is_short.then(|| format!("the cluster secret has fewer than {LENGTH_MIN} characters, so it may be guessed"))
+}
+
 impl Config {
+    /// Returns whether the settings give a secret.
+    pub(super) fn has_secret(&self) -> bool {
+        !self.cluster.secret.is_empty() || !self.cluster.secret_file.as_os_str().is_empty()
+    }
+
     pub(super) fn check_secret(&self) -> anyhow::Result<()> {
         let cluster = &self.cluster;
         if !cluster.secret.is_empty() {
@@ -53,16 +66,16 @@ impl Config {
     /// Returns what may not do what was intended. It is no error, since 0.5.0 has run with such settings.
     pub(super) fn secret_warning(&self) -> Option<String> {
         let (cluster, mode) = (&self.cluster, &self.peer_tls.mode);
-        let is_given = !cluster.secret.is_empty() || !cluster.secret_file.as_os_str().is_empty();
         if !matches!(self.peer_mode(), Ok(PeerMode::Secret | PeerMode::SecretOptional)) {
-            return is_given.then(|| format!("the cluster secret is not used, because peer_tls.mode is {mode}"));
+            return self
+                .has_secret()
+                .then(|| format!("the cluster secret is not used, because peer_tls.mode is {mode}"));
         }
         if !self.peer_tls.certificate.as_os_str().is_empty() {
             return Some(format!("peer_tls.certificate is not used, because peer_tls.mode is {mode}"));
         }
         let secrets = split_secrets(&cluster.secret).or_else(|_| read_secrets(&cluster.secret_file));
-        let is_short = secrets.is_ok_and(|all| all.iter().any(|one| one.chars().count() < LENGTH_MIN));
-        is_short.then(|| format!("the cluster secret has fewer than {LENGTH_MIN} characters, so it may be guessed"))
+        weakness(&secrets.ok()?)
     }
 }
 
@@ -84,7 +97,10 @@ mod tests {
 
     #[test]
     fn what_is_no_list_of_secrets_is_refused_without_being_shown() {
-        for text in [" \n", "# the s3cret\ns3cret", "```\ns3cret\n```", &"s3cret\n".repeat(5), &"s3cret".repeat(200)] {
+        let comments = ["# the s3cret\ns3cret", "#\ns3cret", "#old\ns3cret", "s3cret\n---", "s3cret # new"];
+        for text in
+            comments.into_iter().chain([" \n", "```\ns3cret\n```", &"s3cret\n".repeat(5), &"s3cret".repeat(200)])
+        {
             assert!(!split_secrets(text).unwrap_err().to_string().contains("s3cret"), "{text}");
         }
     }

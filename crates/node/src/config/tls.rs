@@ -148,14 +148,26 @@ impl Config {
 
     /// Whether other nodes are reached over a network without TLS.
     pub(crate) fn exposes_peers(&self) -> bool {
-        let is_here = |address: &str| {
-            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-            let host = host.trim_start_matches('[').trim_end_matches(']');
-            host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-        };
         let others = self.cluster.nodes.iter().map(|node| &node.peer).chain(&self.cluster.seeds);
         self.peer_tls.mode == "off" && others.chain([&self.listen.peer]).any(|address| !is_here(address))
     }
+
+    /// Listens for peers on all addresses, if the node is closed by a secret and they look for it in a network.
+    pub(super) fn open_peer_port(&mut self) -> anyhow::Result<()> {
+        let is_closed = self.has_secret() && matches!(self.peer_mode(), Ok(PeerMode::Secret));
+        let own = self.peer_address().filter(|own| is_closed && !is_here(own));
+        if let Some(port) = own.and_then(|own| own.rsplit_once(':')?.1.parse().ok()) {
+            self.listen.peer = address::listed("listen.peer", "*", port)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether an address with a port is one of loopback.
+fn is_here(address: &str) -> bool {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 #[cfg(test)]
@@ -207,6 +219,18 @@ mod tests {
         ] {
             let error = load(given).unwrap_err();
             assert!(error.contains(told), "{given:?}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_secret_and_an_address_in_a_network_open_the_peer_port() {
+        let (name, secret) = (("node.name", "a"), ("cluster.secret", "a secret that is long"));
+        let nodes = ("cluster.nodes", "a=10.0.0.1:7000,b=10.0.0.2");
+        let peer = |given: &[_]| load(given).unwrap().listen.peer.replace("[::]", "0.0.0.0");
+        assert_eq!(peer(&[name, nodes, secret]), "0.0.0.0:7000");
+        assert_eq!(peer(&[name, nodes, secret, ("listen.peer", "127.0.0.1:1")]), "127.0.0.1:1");
+        for given in [&[name, nodes][..], &[name, secret], &[name, nodes, secret, ("peer_tls.mode", "off")]] {
+            assert_eq!(peer(given), "127.0.0.1:25672", "{given:?}");
         }
     }
 

@@ -121,6 +121,11 @@ impl Secrets {
         !self.is_configured && self.strangers() != Strangers::Refused
     }
 
+    /// Returns whether the secrets come from the settings.
+    pub fn is_configured(&self) -> bool {
+        self.is_configured
+    }
+
     /// Notes that the node has found its cluster.
     pub fn set_member(&self) {
         self.is_member.store(true, Ordering::Relaxed);

@@ -158,12 +158,12 @@ impl Replication {
 
     /// Returns the claim of another cluster on this node.
     pub fn claim(&self) -> Option<Claim> {
-        self.0.founding.claim()
+        self.0.founding.claim(self.peer_addresses().is_empty())
     }
 
     /// Waits for a claim after which this node must serve no client.
     pub async fn stopping_claim(&self) -> Claim {
-        self.0.founding.stopping_claim().await
+        self.0.founding.stopping_claim(|| self.peer_addresses().is_empty()).await
     }
 
     /// Returns this node's cluster secrets, if it uses any.

@@ -14,6 +14,8 @@ use super::Founding;
 const FOUNDED: &str = "founded-empty";
 /// The members of a cluster dial a node within this time once it listens.
 const DIALLED_WITHIN: Duration = Duration::from_secs(1);
+/// The time between two looks for the claim of a node with another secret.
+const LOOK: Duration = Duration::from_millis(200);
 /// A claim that only causes a warning is over after this silence.
 const SILENCE: Duration = Duration::from_secs(30);
 
@@ -44,22 +46,38 @@ impl Founding {
         }
     }
 
-    /// Returns the claim of another cluster on this node.
-    pub(crate) fn claim(&self) -> Option<Claim> {
-        let claim = self.claim.borrow().clone().filter(|claim| !self.is_own(&claim.cluster_id))?;
+    /// Returns the claim of another cluster on this node. `is_alone` says that its own cluster has no other member.
+    pub(crate) fn claim(&self, is_alone: bool) -> Option<Claim> {
         let stops_service = self.has_founded.load(Ordering::Relaxed);
+        let Some(claim) = self.claim.borrow().clone().filter(|claim| !self.is_own(&claim.cluster_id)) else {
+            return self.unproven_claim().filter(|_| is_alone);
+        };
         (stops_service || claim.at.elapsed() < SILENCE).then_some(Claim { stops_service, ..claim })
     }
 
-    /// Waits for a claim that stops the node's service.
-    pub(crate) async fn stopping_claim(&self) -> Claim {
+    /// Returns the claim of a node with another secret. Anybody can pretend one, so it stops only a node that may just have lost
+    /// the right secret: one that has generated its own and founded its cluster since it started.
+    fn unproven_claim(&self) -> Option<Claim> {
+        let secrets = self.config.environment.network.secrets()?;
+        let from = Some(secrets.foreign_member()?);
+        let is_new = self.listens_since.is_some() && !secrets.is_configured();
+        let stops_service = is_new && self.has_founded.load(Ordering::Relaxed);
+        Some(Claim { cluster_id: Bytes::new(), from, at: Instant::now(), stops_service })
+    }
+
+    /// Waits for a claim that stops the node's service, and keeps it until the node restarts.
+    pub(crate) async fn stopping_claim(&self, is_alone: impl Fn() -> bool) -> Claim {
         let mut changes = self.claim.subscribe();
         loop {
-            if let Some(claim) = self.claim().filter(|claim| claim.stops_service) {
+            if let Some(claim) = self.claim(is_alone()).filter(|claim| claim.stops_service) {
+                self.claim.send_replace(Some(claim.clone()));
                 return claim;
             }
-            // The sender is `self`.
-            changes.changed().await.ok();
+            // The sender is `self`. It does not tell of unproven claims.
+            tokio::select! {
+                _ = changes.changed() => {}
+                () = tokio::time::sleep(LOOK), if self.listens_since.is_some() && is_alone() => {}
+            }
         }
     }
 
