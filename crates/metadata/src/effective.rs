@@ -11,7 +11,7 @@ mod sources;
 
 use types::{FieldValue, ShortStr};
 
-use crate::{AppliedPolicies, Exchange, exchange::ALTERNATE};
+use crate::{AppliedPolicies, Exchange, QueueType, exchange::ALTERNATE};
 
 pub use deduplication::{Deduplication, KeySource};
 pub use groups::{GroupKey, MessageGroups};
@@ -46,8 +46,8 @@ pub struct QueueSettings {
     pub max_priority: Option<u8>,
     /// Set if `max_priority` comes from a policy, and so may change while messages wait.
     pub is_priority_by_policy: bool,
-    /// Set for a classic queue that adds no `x-delivery-count`, like RabbitMQ's. Some clients refuse a header that is a number.
-    pub hides_delivery_count: bool,
+    /// Set for a classic queue with the policy key [`RABBITMQ_CLASSIC`].
+    pub is_rabbitmq_classic: bool,
     /// Whether only one consumer at a time gets messages.
     pub single_active_consumer: bool,
     /// Most deliveries of a message that may fail. `None`: no limit. Queues that were declared `quorum` have 20 unless
@@ -153,6 +153,13 @@ pub struct ExchangeSettings {
 }
 
 impl QueueSettings {
+    /// Returns whether a queue of this type adds no `x-delivery-count`, like RabbitMQ's classic queues. Some clients refuse a
+    /// header that is a number.
+    pub fn hides_delivery_count(&self, declared: QueueType) -> bool {
+        let counts_deliveries = self.delivery_limit.is_some() || self.delayed_retry.is_some();
+        self.is_rabbitmq_classic || (declared == QueueType::Classic && !counts_deliveries)
+    }
+
     /// Returns the replica count that a new queue asks for, if any.
     pub fn replicas(&self) -> Option<crate::Replicas> {
         self.target_group_size.or(self.initial_group_size).filter(|count| *count > 0).map(crate::Replicas::at_least)

@@ -50,7 +50,8 @@ pub(crate) fn websocket_for(
     socket: TcpStream,
     origin: Option<&str>,
 ) -> Result<Box<WebSocket<TcpStream>>, u16> {
-    let mut request = ClientRequestBuilder::new("ws://broker/any/path".parse().unwrap()).with_sub_protocol(subprotocol);
+    let mut request =
+        ClientRequestBuilder::new("ws://localhost/any/path".parse().unwrap()).with_sub_protocol(subprotocol);
     if let Some(origin) = origin {
         request = request.with_header("Origin", origin);
     }

@@ -82,6 +82,7 @@ impl Settings {
         let lacks = |argument| queue.arguments.get(argument).is_none();
         let is_key_by_policy = effective.dead_letter_routing_key.is_some() && lacks("x-dead-letter-routing-key");
         Some(Settings {
+            hides_delivery_count: effective.hides_delivery_count(queue.declared_type),
             is_by_policy: lacks("x-dead-letter-exchange") || is_key_by_policy,
             vhost: queue.vhost.clone(),
             queue: queue.name.clone(),
@@ -93,7 +94,6 @@ impl Settings {
                 Way::Dead(effective.dead_letter_exchange?)
             },
             routing_key: effective.dead_letter_routing_key,
-            hides_delivery_count: effective.hides_delivery_count,
             strategy,
         })
     }

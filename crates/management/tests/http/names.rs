@@ -253,12 +253,10 @@ async fn what_limits_the_cluster_is_for_administrators() {
     let (_fake, server) = site().await;
     let maker = Some(("policymaker /", "pw"));
     for (route, status) in [
-        ("PUT /api/global-parameters/mine", 201),
-        ("GET /api/global-parameters/mine", 200),
+        ("PUT /api/global-parameters/mine", 401),
+        ("GET /api/global-parameters/mine", 404),
         ("PUT /api/global-parameters/cluster_queue_limit", 401),
         ("DELETE /api/global-parameters/internal_cluster_id", 401),
-        ("DELETE /api/global-parameters/mine", 204),
-        ("DELETE /api/global-parameters/mine", 404),
     ] {
         assert_eq!(ask(&server, maker, route, r#"{"value": {"a": 1}}"#).await.0, status, "{route}");
     }

@@ -60,10 +60,8 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         && !is_session
         && applied.and_then(|applied| applied.value(super::RABBITMQ_CLASSIC)) == Some(&FieldValue::Bool(true));
     let max_priority = max_priority(&ordering).or_else(|| is_rabbitmq_classic.then_some(0));
-    let (delivery_limit, delayed_retry) = (delivery_limit(&ordering, queue.declared_type), delayed_retry(&ordering));
-    let counts_deliveries = delivery_limit.is_some() || delayed_retry.is_some();
     QueueSettings {
-        hides_delivery_count: is_rabbitmq_classic || (queue.declared_type == QueueType::Classic && !counts_deliveries),
+        is_rabbitmq_classic,
         drops_qos0_offline: of_session(subscriptions::SESSION_QUEUES_QOS0) == Some(&FieldValue::Bool(false)),
         message_ttl_ms: milliseconds(&sources, MESSAGE_TTL, i64::min),
         expires_ms: milliseconds(&sources, EXPIRES, i64::min).filter(|ms| *ms > 0),
@@ -77,10 +75,10 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         max_priority,
         is_priority_by_policy: max_priority.is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
-        delivery_limit,
+        delivery_limit: delivery_limit(&ordering, queue.declared_type),
         is_default_delivery_limit: queue.declared_type == QueueType::Quorum
             && ordering.number(DELIVERY_LIMIT, delivery_limit_of_two).is_none(),
-        delayed_retry,
+        delayed_retry: delayed_retry(&ordering),
         deduplication: super::deduplication::of(&sources),
         groups: super::groups::of(&ordering),
         consumer_timeout_ms: milliseconds(&sources, CONSUMER_TIMEOUT, the_arguments).filter(|ms| *ms > 0),

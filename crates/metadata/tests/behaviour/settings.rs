@@ -86,7 +86,7 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         is_default_delivery_limit: false,
         max_priority: None,
         is_priority_by_policy: false,
-        hides_delivery_count: true,
+        is_rabbitmq_classic: false,
         single_active_consumer: false,
         delivery_limit: None,
         delayed_retry: None,

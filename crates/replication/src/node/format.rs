@@ -73,12 +73,12 @@ impl Replication {
         self.0.host.liveness.too_old(node)
     }
 
-    /// Switches a cluster with an older format to the previous one, as soon as that is due.
+    /// Switches a cluster with an older format to the previous one, as soon as that is due. Never returns.
     pub(super) async fn reach_served_format(self) {
         loop {
             self.0.mark_data_format().await;
             if self.0.is_served() {
-                return;
+                return std::future::pending().await;
             }
             let is_due = !self.0.is_behind() && self.obstacle_to_serving().is_none();
             let switch = metadata::Command::adopt(DataFormat::PREVIOUS);

@@ -252,18 +252,18 @@ pub(super) mod tests {
     #[test]
     fn the_oldest_member_decides_the_next_format() {
         let mixed = [Level::OWN, LAST, Level::OWN];
-        let waiting = cluster(DataFormat::V5, mixed);
+        let waiting = cluster(DataFormat::PREVIOUS, mixed);
         assert_eq!(waiting.next_format(), None);
         assert_eq!(waiting.obstacle().unwrap(), "node n2 runs an older version: upgrade it first");
 
-        let upgraded = cluster(DataFormat::V5, [Level::OWN; 3]);
+        let upgraded = cluster(DataFormat::PREVIOUS, [Level::OWN; 3]);
         assert_eq!((upgraded.next_format(), upgraded.obstacle()), (Some(DataFormat::LATEST), None));
     }
 
     #[test]
     fn a_member_that_is_down_delays_a_switch_but_no_finished_upgrade() {
         for level in [None, Some(Level::OWN)] {
-            let mut status = cluster(DataFormat::V5, [Level::OWN; 3]);
+            let mut status = cluster(DataFormat::PREVIOUS, [Level::OWN; 3]);
             status.members[2] = MemberVersion { is_up: false, level, ..status.members[2].clone() };
             assert_eq!(status.next_format(), None);
             assert_eq!(status.obstacle().unwrap(), "node n3 is down: start it first, or remove it");
@@ -290,7 +290,7 @@ pub(super) mod tests {
     #[test]
     fn the_switch_waits_until_no_member_would_be_shut_out() {
         let with = |fingerprints: [&[u64]; 3]| {
-            let mut status = cluster(DataFormat::V5, [Level::OWN; 3]);
+            let mut status = cluster(DataFormat::PREVIOUS, [Level::OWN; 3]);
             for (member, fingerprints) in status.members.iter_mut().zip(fingerprints) {
                 member.secrets =
                     HeldSecrets { fingerprints: fingerprints.to_vec(), closes_at_switch: true, is_negotiable: true };

@@ -13,5 +13,7 @@ pub(super) fn shown(shared: &Shared, queue: QueueId, format: Format, count: u32)
 
 fn is_hidden(shared: &Shared, queue: QueueId) -> bool {
     let machine = shared.client.services.metadata().read();
-    machine.queue_by_id(queue).is_some_and(|queue| machine.effective_queue(queue).hides_delivery_count)
+    machine
+        .queue_by_id(queue)
+        .is_some_and(|queue| machine.effective_queue(queue).hides_delivery_count(queue.declared_type))
 }

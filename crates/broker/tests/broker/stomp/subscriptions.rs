@@ -90,7 +90,7 @@ async fn the_prefetch_and_the_ids_belong_to_one_subscriber() {
     peer.ask(&format!("ACK id:{}; DISCONNECT", peer.ids["d"])).await;
     let mut next = Peer::log_in(&broker, "guest", "guest").await;
     assert_eq!(next.ask("SUBSCRIBE id:s destination:q ack:client").await, "b");
-    assert_eq!(next.header("x-delivery-count"), Some("1"));
+    assert_eq!((next.header("redelivered"), next.header("x-delivery-count")), (Some("true"), None));
     assert_eq!(next.ask(&format!("ACK id:{}", peer.ids["a"])).await, "ERROR Invalid header");
 }
 

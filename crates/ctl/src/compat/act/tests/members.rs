@@ -42,13 +42,13 @@ fn a_probe_reaches_the_member_itself() {
     let overview =
         format!(r#"{{"listeners":[{{"node":"b","ip_address":"0.0.0.0","port":{port},"protocol":"http"}}]}}"#);
     assert!(run(&["-n", "rabbit@b", "ping"], &[CLUSTER, (200, &overview)]).0.is_ok());
-    assert_eq!(member.join().unwrap(), ["GET /health/live"]);
+    assert_eq!(member.join().unwrap(), ["GET /healthz/live"]);
 }
 
 #[test]
 fn the_local_node_is_probed_while_it_cannot_list_members() {
     let (shown, requests) = run(&["-n", "rabbit@localhost", "ping"], &[(503, "{}"), (200, "{}")]);
-    assert_eq!((shown.is_ok(), &*requests[1]), (true, "GET /health/live"));
+    assert_eq!((shown.is_ok(), &*requests[1]), (true, "GET /healthz/live"));
 }
 
 #[test]
