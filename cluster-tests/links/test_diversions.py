@@ -31,7 +31,7 @@ def test_neither_a_dead_letter_nor_a_move_reaches_an_mqtt_session_by_its_name(no
         site.send(queue, [1])
     site.tag_user("management")
     status, answer = node.request("POST", f"quorate/queues/{site.name}/own/move", {"to": SESSION}, site.login)
-    assert status == 401 and "MQTT subscription" in answer["reason"]
+    assert (status, answer["reason"]) == (401, "Access refused.")
     until(lambda: parked(node, site.name, "dying") == 1)
     assert site.depth(SESSION) == 0
 

@@ -200,6 +200,7 @@ impl Document {
             }
         };
         if pass != Pass::All {
+            imported.log_created_guest(&file.to_string());
             return Ok(());
         }
         imported.log(&file.to_string());

@@ -91,6 +91,13 @@ impl Imported {
         tracing::info!(from, items, refused, warnings, "definitions imported");
     }
 
+    /// Logs the one warning that a later pass over the same document does not repeat.
+    pub(super) fn log_created_guest(&self, from: &str) {
+        if self.warnings.iter().any(|warning| warning == GUEST_CREATED) {
+            tracing::warn!(from, warning = GUEST_CREATED, "warning about a definition");
+        }
+    }
+
     /// Returns the number of items, if none was refused.
     ///
     /// # Errors

@@ -421,14 +421,10 @@ mod tests {
             shard.batcher.applied();
             chunks.into_iter().flat_map(|chunk| chunk.commands).collect()
         };
-        assert_eq!(next_entry(0), [Command::Tick]);
-        *cluster.lock() = DataFormat::V4;
-        assert_eq!(next_entry(0), [Command::AdoptFormat4, Command::Tick]);
-        shard.batcher.note_lapse();
-        assert_eq!(next_entry(9), [Command::Tick], "older nodes know neither command");
-        *cluster.lock() = DataFormat::V5;
+        assert_eq!(next_entry(0), [Command::AdoptFormat(DataFormat::PREVIOUS), Command::Resume, Command::Tick]);
+        *cluster.lock() = DataFormat::LATEST;
         let doubt = Command::DoubtClock { latest: Timestamp(9) };
-        assert_eq!(next_entry(9), [Command::AdoptFormat(DataFormat::V5), doubt, Command::Tick]);
+        assert_eq!(next_entry(9), [Command::AdoptFormat(DataFormat::LATEST), doubt, Command::Tick]);
         shard.batcher.note_lapse();
         assert_eq!(next_entry(0), [Command::Resume, Command::Tick]);
         assert_eq!(next_entry(0), [Command::Tick]);

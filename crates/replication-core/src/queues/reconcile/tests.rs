@@ -231,17 +231,12 @@ fn what_many_rounds_find_is_found_though_much_is_to_be_done() {
 }
 
 #[test]
-fn a_group_follows_the_switch_to_format_3_and_its_streams_follow_their_policies() {
+fn a_group_is_led_in_the_previous_format_at_least_and_its_streams_follow_their_policies() {
     let mut world = World::new();
-    let key = ShortStr::from_bytes([metadata::senders::KEY_PREFIX, b"1".as_slice()].concat().into()).unwrap();
-    world.change(metadata::Command::PutGlobalParameter(metadata::PutGlobalParameter { name: key, value: "{}".into() }));
     let arguments = FieldTable(vec![(name("x-queue-type"), FieldValue::LongStr("stream".into()))]);
     let old = world.declare_with("old", false, arguments.clone());
     world.agree();
-    assert!(!world.queues.has(DataFormat::V3) && world.queues.stream_state(old).is_some());
-    world.change(metadata::Command::adopt(DataFormat::V3));
-    world.agree();
-    assert!(world.queues.has(DataFormat::V3));
+    assert!(world.queues.has(DataFormat::PREVIOUS) && !world.queues.has(DataFormat::LATEST));
     let new = world.declare_with("new", false, arguments);
     world.change(metadata::Command::PutPolicy(PutPolicy {
         vhost: name("/"),
