@@ -61,7 +61,7 @@ class Nodes(Cluster):
     def run(self, *names: str, binary: str | None = None) -> None:
         """Starts these nodes, and waits until all that are running are ready."""
         self.launch(*names, binary=binary)
-        until(lambda: all(map(self._is_ready, self.processes)), f"the nodes in {self.folder}")
+        until(lambda: all(map(self.is_ready, self.processes)), f"the nodes in {self.folder}")
 
     def place(self, path: str) -> Any:
         """Returns the answer of a route that every release has below `/quorate/v1`."""
