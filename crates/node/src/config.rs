@@ -489,8 +489,8 @@ impl Config {
         self.check_secret()?;
         anyhow::ensure!(
             !self.cluster.hold_upgrade,
-            "cluster.hold_upgrade no longer holds an upgrade: remove it. To keep a downgrade to 0.5.0 possible, first run `quorate ctl upgrade finish`, and then \
-             `quorate ctl upgrade hold` with 0.5.0 on all nodes"
+            "cluster.hold_upgrade no longer holds an upgrade: remove it. To keep a downgrade to 0.5.0 possible, and only while all nodes run 0.5.0, run \
+             `quorate ctl upgrade finish` and then `quorate ctl upgrade hold`"
         );
         self.check_ports()?;
         self.check_stream()?;

@@ -45,7 +45,7 @@ async fn status(State(app): State<App>) -> Outcome {
         latest_data_format: DataFormat::LATEST.number(),
         state: state.to_owned(),
         hold: status.has_stored_hold,
-        waiting: status.obstacle(),
+        waiting: app.view.unserved_format().or_else(|| status.obstacle()),
         nodes: status.members.into_iter().map(node_version).collect(),
     })
 }

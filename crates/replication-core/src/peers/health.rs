@@ -401,6 +401,15 @@ impl Health {
         aged().filter(|(_, age)| *age < limit).map(|(heard, age)| heard.clock.plus_ms(millis(age))).collect()
     }
 
+    /// Returns the groups that no leader may hand to this node. A transfer that it refuses stops the group's writes.
+    fn unfit_to_lead(&self) -> BTreeSet<GroupId> {
+        let mut groups: BTreeSet<GroupId> = self.stuck().into_keys().collect();
+        if self.awaits_format.load(Ordering::Relaxed) {
+            groups.extend(self.reports.lock().keys().filter(|group| **group != GroupId::META));
+        }
+        groups
+    }
+
     fn message(&self) -> p::Message {
         let failed_groups = self.failed.lock().iter().map(|group| group.0).collect();
         let replicas = self.reports.lock().iter().map(|(group, report)| report.to_wire(*group)).collect();
@@ -413,7 +422,7 @@ impl Health {
             sync_ms: millis(self.delays.sync.read()),
             starvation_ms: millis(self.starvation.allowance()),
             replicas,
-            stuck_groups: self.stuck().into_keys().map(|group| group.0).collect(),
+            stuck_groups: self.unfit_to_lead().into_iter().map(|group| group.0).collect(),
             disk_room_bytes: disk.room,
             disk_spare_bytes: disk.spare,
             replica_sizes: disk
@@ -500,6 +509,18 @@ mod tests {
         assert_eq!(at(NOW, &[NOW + HOUR, NOW]), NOW);
         assert_eq!(at(NOW, &[NOW - HOUR, NOW + HOUR]), NOW);
         assert_eq!(at(NOW, &[NOW + HOUR, NOW + HOUR, NOW, NOW]), NOW);
+    }
+
+    #[test]
+    fn a_node_that_awaits_the_format_is_offered_no_shard_group() {
+        let (waiting, leader, groups) = (Health::default(), Health::default(), [GroupId::META, GroupId(1)]);
+        waiting.set_reports(groups.map(|group| (group, ReplicaReport::default())).into());
+        for awaits in [true, false] {
+            waiting.awaits_format.store(awaits, Ordering::Relaxed);
+            let Some(p::message::Kind::Health(told)) = waiting.message().kind else { panic!("no report") };
+            leader.heard(NodeId(2), &told);
+            assert_eq!(groups.map(|group| leader.could_lead(NodeId(2), group)), [true, !awaits]);
+        }
     }
 
     #[test]

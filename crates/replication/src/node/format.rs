@@ -10,13 +10,15 @@ use std::{
 
 use capabilities::{DataFormat, Level};
 use replication_core::blocking;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use types::NodeId;
 
 use super::{Inner, Replication, UpgradeStatus};
 
 /// The time between two looks at a cluster that has yet to switch. Every new cluster has, and its first clients wait.
 const LOOK: Duration = Duration::from_millis(20);
+/// The time after which the log says what the node waits for.
+const PATIENCE: Duration = Duration::from_secs(10);
 
 impl UpgradeStatus {
     /// Returns what keeps a cluster with an older format from switching to the previous one; `None` if nothing does. A dead
@@ -75,10 +77,15 @@ impl Replication {
 
     /// Switches a cluster with an older format to the previous one, as soon as that is due. Never returns.
     pub(super) async fn reach_served_format(self) {
+        let mut report_at = Instant::now() + PATIENCE;
         loop {
             self.0.mark_data_format().await;
             if self.0.is_served() {
                 return std::future::pending().await;
+            }
+            if Instant::now() >= report_at {
+                tracing::warn!(why = self.unserved_format(), "this node admits no clients");
+                report_at = Instant::now() + PATIENCE * 6;
             }
             let is_due = !self.0.is_behind() && self.obstacle_to_serving().is_none();
             let switch = metadata::Command::adopt(DataFormat::PREVIOUS);
