@@ -231,8 +231,9 @@ fn what_many_rounds_find_is_found_though_much_is_to_be_done() {
 }
 
 #[test]
-fn a_group_is_led_in_the_previous_format_at_least_and_its_streams_follow_their_policies() {
+fn a_group_follows_the_switch_and_its_streams_follow_their_policies() {
     let mut world = World::new();
+    world.change(metadata::Command::adopt(DataFormat::PREVIOUS));
     let arguments = FieldTable(vec![(name("x-queue-type"), FieldValue::LongStr("stream".into()))]);
     let old = world.declare_with("old", false, arguments.clone());
     world.agree();
