@@ -81,7 +81,7 @@ class Cluster:
         self.kill(*self.nodes)
         for number in self.numbers:
             shutil.rmtree(data_directory(number), ignore_errors=True)
-            run(["quorate", "reset", "--data-dir", data_directory(number)])
+            run(["quorate", "reset", "--config", "/dev/null", "--data-dir", data_directory(number)])
         self.start(*self.numbers)
 
     def start(self, *numbers: int) -> None:

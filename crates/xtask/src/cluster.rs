@@ -231,7 +231,7 @@ impl Cluster {
         let quorate = |subcommand: &str| {
             let mut command = Command::new(&binary);
             command.args([subcommand, "--config"]).arg(node.config_file());
-            command.envs(self.spec.has_own_state.then_some((STATE_HOME, &self.spec.folder)));
+            command.envs(self.spec.has_own_state.then_some((STATE_HOME, self.spec.folder.join("state"))));
             command
         };
         if is_new && !self.spec.has_own_state {

@@ -266,9 +266,9 @@ def headers(t):
     expect([t.get(queue).properties.headers for _ in range(2)], [None, {}], "headers")
 
 
-@behaviour("x-delivery-count is there from the second delivery on")
+@once("x-delivery-count is there from the second delivery on")
 def delivery_count(t):
-    queue = t.queue(arguments={"x-queue-type": "quorum"} if t.kind == REPLICATED else None)
+    queue = t.queue(arguments={"x-queue-type": "quorum"})
     t.send(queue, 1)
     counts = []
     for _ in range(3):

@@ -70,7 +70,7 @@ impl Nodes {
         let child = Command::new(&self.broker)
             .args(["server", "--config"])
             .arg(node.config_file())
-            .env(xtask::cluster::STATE_HOME, &self.spec.folder)
+            .env(xtask::cluster::STATE_HOME, self.spec.folder.join("state"))
             .stdout(log.try_clone()?)
             .stderr(log)
             .spawn()

@@ -54,7 +54,7 @@ impl Node {
         let log = File::create(spec.log_file())?;
         let mut command = Command::new(broker);
         command.args(["server", "--config"]).arg(spec.config_file()).stdout(log.try_clone()?).stderr(log);
-        command.env(xtask::cluster::STATE_HOME, &spec.folder);
+        command.env(xtask::cluster::STATE_HOME, spec.folder.join("state"));
         let child = command.spawn().with_context(|| format!("cannot start {}", broker.display()))?;
         Ok(Node { spec, broker: broker.to_owned(), amqps: secure.amqp, https: secure.http, child })
     }

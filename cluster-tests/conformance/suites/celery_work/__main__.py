@@ -135,6 +135,7 @@ CHECKS = {"rpc": [RESERVES, *COMMON], "database": [COMMON[0], ("a chord runs its
 
 def start_worker(log):
     command = [sys.executable, "-B", "-m", "celery", "-A", "tasks", "worker", "--pool=solo", "--loglevel=INFO", "--without-mingle",
+               "--concurrency=1",  # Its prefetch is that times the multiplier, and the default is the number of cores.
                "--hostname", f"{os.environ['CELERY_NAME']}@here"]
     worker = subprocess.Popen(command, stdout=log, stderr=subprocess.STDOUT, cwd=os.path.dirname(os.path.abspath(__file__)))
     until = time.monotonic() + START_S

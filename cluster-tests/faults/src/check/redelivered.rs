@@ -24,7 +24,9 @@ impl Checker for Redelivered {
         let seen = self.seen.entry((queue, id)).or_default();
         if event.redelivered {
             let (count, least) = (event.delivery_count, seen.counts[usize::from(event.counts_interruption)]);
-            if count < least {
+            // In AMQP 0-9-1, a classic queue without a delivery limit tells no count.
+            let is_told = count > 0 || event.counts_interruption;
+            if is_told && count < least {
                 let example = || format!("{id:?} of queue {queue}: {count} after {least}");
                 self.findings.add("I5", "the delivery count went back", example);
             }
@@ -74,5 +76,6 @@ mod tests {
         let counted = |count| Event { delivery_count: count, ..again(5, 1) };
         assert_eq!(check(Redelivered::default(), &[counted(1), counted(1), counted(2)]), []);
         assert_eq!(invariants(&check(Redelivered::default(), &[counted(2), counted(1)])), ["I5"]);
+        assert_eq!(check(Redelivered::default(), &[counted(2), counted(0)]), []);
     }
 }

@@ -162,7 +162,7 @@ impl File<'_> {
         let Some(name) = self.path.strip_prefix("store/") else {
             return match self.path {
                 "admin.token" => Some(Kind::Token),
-                "last-contact" => Some(Kind::Empty),
+                "last-contact" | "peer-port-closed" => Some(Kind::Empty),
                 _ => None,
             };
         };
