@@ -63,7 +63,7 @@ def test_operators_see_publishers_consumers_and_offsets_on_all_nodes(cluster: Cl
         assert len(cluster.api("GET", f"stream/connections/{vhost}/{name}/publishers")) == 1
         for method in ("GET", "DELETE"):
             answer = cluster.request(method, f"stream/connections/{vhost}/{name}", auth=("intruder", "intruder"))
-            assert answer.status_code == 401
+            assert answer.status_code == 404
         assert {one["protocol"] for one in cluster.api("GET", f"stream/connections/{vhost}")} == {"stream"}
 
     async def from_first(_is_active: bool, _context: Any) -> Any:

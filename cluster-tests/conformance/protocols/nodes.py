@@ -56,7 +56,7 @@ class Nodes(Cluster):
         """Returns the sum of a node's series that have this name, and this value of a label."""
         port = self.port("http", node)
         with contextlib.closing(http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)) as connection:
-            connection.request("GET", "/metrics")
+            connection.request("GET", "/metrics", headers={"Authorization": "Basic Z3Vlc3Q6Z3Vlc3Q="})  # guest:guest
             lines = connection.getresponse().read().decode().splitlines()
         series = [line for line in lines if line.startswith(name + "{") and f'{label}="{value}"' in line]
         return sum(float(line.split()[-1]) for line in series)

@@ -63,7 +63,6 @@ def test_a_node_without_plain_needs_a_curve_key(tmp_path):
 def test_only_administrators_register_keys(site, nodes):
     site.tag_user("policymaker")
     keys = new_keys()
-    nodes.api("PUT", "global-parameters/other", {"value": "guest"}, site.login)
     assert nodes.request("PUT", key_path(keys["curve_publickey"]), {"value": "guest"}, site.login)[0] in (401, 403)
     name = "zeromq_key_" + keys["curve_publickey"].decode()
     nodes.ctl("parameters", "set-global", name, f'"guest?vhost={site.name}&queue=q"').check_returncode()
