@@ -79,9 +79,11 @@ class Cluster:
     def found(self) -> None:
         """Starts a new, empty cluster in place of the running one."""
         self.kill(*self.nodes)
+        # A page's settings may be valid only together with the flags of a node.
+        unset = {name: value for name, value in os.environ.items() if not name.startswith("QUORATE_")}
         for number in self.numbers:
             shutil.rmtree(data_directory(number), ignore_errors=True)
-            run(["quorate", "reset", "--config", "/dev/null", "--data-dir", data_directory(number)])
+            run(["quorate", "reset", "--config", "/dev/null", "--data-dir", data_directory(number)], None, unset)
         self.start(*self.numbers)
 
     def start(self, *numbers: int) -> None:
