@@ -123,6 +123,7 @@ def process(*command: str | Path, log: Path) -> Iterator[None]:
 def configure(folder: Path, ports: list[int]) -> Path:
     """Writes the manual's configuration, with the cluster's addresses and shorter intervals."""
     text = (MONITORING / "prometheus.yaml").read_text().replace("15s", "1s")
+    text = re.sub(r"# authorization: .*", "basic_auth: { username: guest, password: guest }", text)
     targets = json.dumps([f"127.0.0.1:{port}" for port in ports])
     (folder / "prometheus.yaml").write_text(re.sub(r"targets: .*", f"targets: {targets}", text))
     shutil.copy(MONITORING / "alerts.yaml", folder)
