@@ -60,7 +60,7 @@ pub struct Scenario {
     pub settings: &'static str,
     /// Further settings of the nodes.
     pub variables: Variables,
-    /// Whether nodes start with the last release.
+    /// Set if the scenario starts its nodes with the last release.
     pub upgrades: bool,
     /// Whether the scenario is among those that every change must pass.
     pub is_quick: bool,

@@ -56,12 +56,12 @@ impl LoopbackUsers {
         peer.to_canonical().is_loopback() || !self.names.iter().any(|name| name.as_bytes() == user)
     }
 
-    /// Whether the password is one that works only from this machine.
+    /// Returns true if the password works only from this machine.
     pub fn has_password(&self, password: &[u8]) -> bool {
         self.has_default_password && password == DEFAULT_PASSWORD.as_bytes()
     }
 
-    /// Whether the login works only from this machine.
+    /// Returns true if the login works only from this machine.
     pub fn has_login(&self, user: &[u8], password: &[u8]) -> bool {
         self.has_password(password) || self.names.iter().any(|name| name.as_bytes() == user)
     }

@@ -1,4 +1,4 @@
-//! What begins with a data format.
+//! Maps a feature to the first data format that has it.
 
 use crate::DataFormat;
 

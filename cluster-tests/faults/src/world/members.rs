@@ -7,9 +7,9 @@ use anyhow::{Result, ensure};
 use super::{Node, POLL, READY_TIME_MAX, Version, World, ports};
 use crate::secure;
 
-/// What a member logs about a node without TLS.
+/// The reason that a member logs when it refuses a node without TLS.
 const NO_TLS: &str = "it does not use a cluster secret";
-/// What it logs about a node with another secret.
+/// The reason that a member logs when it refuses a node with another secret.
 const OTHER_SECRET: &str = "it has another cluster secret";
 
 impl World {
