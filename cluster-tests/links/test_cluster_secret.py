@@ -1,9 +1,11 @@
 """A cluster is closed by its secret, and a node that loses its disk comes back to it."""
 
+import itertools
 import json
 import shutil
 import signal
 
+import pika
 import pytest
 
 from brokers import HOST, Cluster, quorate, until
@@ -88,6 +90,39 @@ def test_the_secret_is_rotated_while_the_nodes_run(machines, site):
     machines.set_secrets("n3", "the first secret")
     machines.launch("n3")
     until(lambda: "it has another cluster secret" in machines.log("n3"))
+
+
+def test_no_direct_reply_is_lost_when_a_secret_is_withdrawn(machines):
+    def connect(name):
+        return pika.BlockingConnection(pika.ConnectionParameters(HOST, machines.ports[name]["amqp"], heartbeat=0))
+
+    def use(*secrets):
+        for name in machines.ports:
+            changes = machines.log(name).count("new cluster secrets are in use")
+            machines.set_secrets(name, *secrets)
+            machines.reload(name)
+            while machines.log(name).count("new cluster secrets are in use") == changes:
+                reply()
+            reply()
+
+    def reply():
+        for _ in range(20):
+            sent.append(str(len(sent)).encode())
+            server.basic_publish("", address, sent[-1])
+
+    sent, received = [], []
+    with connect("n1") as serving, connect("n2") as asking:
+        server, asker = serving.channel(), asking.channel()
+        requests = server.queue_declare("", exclusive=True).method.queue
+        server.confirm_delivery()
+        asker.basic_consume("amq.rabbitmq.reply-to", lambda *delivery: received.append(delivery[3]), auto_ack=True)
+        asker.basic_publish("", requests, b"", pika.BasicProperties(reply_to="amq.rabbitmq.reply-to"))
+        address = next(server.consume(requests, auto_ack=True))[1].reply_to
+        for old, new in itertools.pairwise(["the first secret", "the second", "the third", "the fourth"]):
+            use(new, old)
+            use(new)
+        until(lambda: asking.process_data_events(0.05) or sent[-1] in received)
+    assert received == sent
 
 
 def test_a_secret_file_that_is_emptied_leaves_the_secret_in_use(machines):

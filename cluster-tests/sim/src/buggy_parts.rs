@@ -266,6 +266,10 @@ impl Groups for BuggyGroups {
         self.replication.is_node_up(node)
     }
 
+    fn has_lost_memory(&self, node: NodeId) -> bool {
+        self.replication.has_lost_memory(node)
+    }
+
     fn replica_count(&self, group: GroupId) -> Option<usize> {
         self.replication.replica_count(group)
     }

@@ -8,6 +8,7 @@
 //! it, and a name that is wrong names a queue that does not exist.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use replication::Groups;
 use types::{GroupId, NodeId, QueueId, ShortStr};
 
 /// The queue that clients consume from, and name in `reply_to`.
@@ -55,6 +56,11 @@ pub(crate) fn target(routing_key: &[u8]) -> Option<Option<(QueueId, GroupId)>> {
         let is_node = node > 0 && node < u64::from(GroupId::LOCAL_BIT);
         (is_node && is_reply_queue(queue)).then(|| (queue, GroupId::local(NodeId(node))))
     }))
+}
+
+/// Returns whether the queues of a [`target`]'s group may exist: its node is not gone, and was not made up.
+pub(crate) fn may_exist(groups: &dyn Groups, group: GroupId) -> bool {
+    group.local_node().is_some_and(|node| !groups.has_lost_memory(node))
 }
 
 #[cfg(test)]

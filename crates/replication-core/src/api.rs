@@ -110,9 +110,11 @@ pub trait Groups: Send + Sync + 'static {
     /// Returns the shard groups of the cluster: the replicated groups that have queues in them.
     fn shards(&self) -> Vec<GroupId>;
 
-    /// Returns whether this node can reach the given one; always `true` for itself. Callers ask before they use a queue
-    /// in another node's memory, so as not to wait in vain.
+    /// Returns whether this node can reach the given one at this moment; always `true` for itself.
     fn is_node_up(&self, node: NodeId) -> bool;
+
+    /// Returns whether the queues in a node's memory are lost, or it is no member. Those of a node that only reconnects are not.
+    fn has_lost_memory(&self, node: NodeId) -> bool;
 
     /// Returns the number of replicas that a shard group is placed on; `None` when it is not known.
     fn replica_count(&self, _group: GroupId) -> Option<usize> {

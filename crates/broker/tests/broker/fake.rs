@@ -58,6 +58,7 @@ struct State {
     metadata_is_down: bool,
     lacks_majority: bool,
     lacks_lease: bool,
+    is_reconnecting: bool,
     pauses: u32,
     is_holding_metadata: bool,
     proposals: VecDeque<Proposal>,
@@ -164,6 +165,11 @@ impl Fake {
 
     pub(crate) fn lose_lease(&self) {
         self.state.lock().lacks_lease = true;
+    }
+
+    /// From now on the link to the node is down, and what is submitted arrives all the same, as after a reconnect.
+    pub(crate) fn break_link(&self) {
+        self.state.lock().is_reconnecting = true;
     }
 
     pub(crate) fn set_lacks_majority(&self, lacks_majority: bool) {
@@ -604,7 +610,11 @@ impl Groups for Fake {
     }
 
     fn is_node_up(&self, node: NodeId) -> bool {
-        node == NODE
+        node == NODE && !self.state.lock().is_reconnecting
+    }
+
+    fn has_lost_memory(&self, node: NodeId) -> bool {
+        node != NODE
     }
 
     fn active_consumer(&self, group: GroupId, queue: QueueId) -> Option<ConsumerKey> {

@@ -54,6 +54,17 @@ async fn a_reply_comes_to_the_channel_that_asked() {
 }
 
 #[tokio::test]
+async fn a_reply_is_not_dropped_while_the_link_to_its_node_reconnects() {
+    let (fake, broker) = Fake::start();
+    let (mut asker, mut server) = asker_and_server(&broker).await;
+    let reply_to = request(&mut asker, &mut server).await;
+    fake.break_link();
+    assert_eq!(server.declare(&reply_to).await.consumer_count, 1);
+    server.publish_mandatory("", &reply_to, "answer");
+    assert_eq!(asker.expect_delivery().await.1, "answer");
+}
+
+#[tokio::test]
 async fn a_reply_name_in_cc_and_bcc_is_resolved() {
     let (_fake, broker) = Fake::start();
     let (mut asker, mut server) = asker_and_server(&broker).await;

@@ -9,6 +9,7 @@ use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SessionId};
 use super::{Host, looks::Request};
 use crate::{
     api::{AckOrder, Answer, BoxFuture, Groups, Pace, StoredEntries, StreamBatches, StreamPage},
+    peers::liveness::Verdict,
     queues::chores::system_chunk,
 };
 
@@ -147,6 +148,12 @@ impl Groups for Host {
 
     fn is_node_up(&self, node: NodeId) -> bool {
         node == self.node || self.liveness.is_up(node)
+    }
+
+    fn has_lost_memory(&self, node: NodeId) -> bool {
+        !self.is_node_up(node)
+            && (self.liveness.verdict(node, self.config.timers.peer_grace) == Verdict::Gone
+                || !self.members.nodes().contains(&node))
     }
 
     fn pace(&self, group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) {

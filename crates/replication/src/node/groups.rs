@@ -43,6 +43,7 @@ impl Groups for Replication {
         fn member_ids() -> Vec<NodeId>;
         fn has_peers() -> bool;
         fn is_node_up(node: NodeId) -> bool;
+        fn has_lost_memory(node: NodeId) -> bool;
         fn pace(group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace);
         fn active_consumer(group: GroupId, queue: QueueId) -> Option<ConsumerKey>;
         fn sizes(group: GroupId, after: Option<QueueId>) -> Vec<crate::QueueSize>;

@@ -4,7 +4,7 @@
 use metadata::Reply as MetadataReply;
 use queue::{Command, Reply};
 use replication::create_command;
-use types::{GroupId, ShortStr};
+use types::ShortStr;
 
 use super::{
     super::{Protocol, Response, caller::Caller, endpoint::Endpoint, request::DeclareQueue, shared::Context},
@@ -217,8 +217,7 @@ impl Declaring {
         }
         let target = reply_to::target(declaring.name.as_bytes()).flatten();
         let groups = cx.shared.client.services.groups();
-        let is_up = |group: GroupId| group.local_node().is_some_and(|node| groups.is_node_up(node));
-        match target.filter(|(_, group)| is_up(*group)) {
+        match target.filter(|(_, group)| reply_to::may_exist(groups, *group)) {
             Some((queue, group)) => {
                 self.last_queue.set(&declaring.name);
                 self.begin(cx, endpoint, caller, Step::Inspect(declaring, Place { queue, group }));

@@ -284,10 +284,8 @@ fn add_replies(shared: &Shared, route: &mut Route, publish: &Publish, more_keys:
     for target in keys.filter_map(reply_to::target) {
         has_any = true;
         route.is_routed = true;
-        // To a node that is gone, or was made up, nothing is sent.
-        let is_up =
-            |group: GroupId| group.local_node().is_some_and(|node| shared.client.services.groups().is_node_up(node));
-        if let Some((queue, group)) = target.filter(|(_, group)| is_up(*group)) {
+        let groups = shared.client.services.groups();
+        if let Some((queue, group)) = target.filter(|(_, group)| reply_to::may_exist(groups, *group)) {
             route.add(queue, group);
         }
     }
