@@ -50,7 +50,7 @@ impl Session {
             Call::Browse(browse) => Some(consuming::browse(cx, browse)?),
             Call::Annotate(annotate) => consuming.annotate(cx, endpoint, annotate),
             Call::Locate(held) => Some(consuming.locate(cx.shared, held)?),
-            Call::State(call) => return self.state_call(cx, caller, call),
+            Call::State(call) => return self.state_call(cx, caller, call, false),
             Call::Barrier => {
                 endpoint.hurry_acks(cx.shared);
                 endpoint.send(cx, Response::Done(RequestKind::Barrier));

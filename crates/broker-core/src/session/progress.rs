@@ -59,7 +59,7 @@ impl Session {
             }
             Step::State(asked) => {
                 return self
-                    .state_call_again(cx, caller, asked)
+                    .state_call_again(cx, caller, asked, false)
                     .unwrap_or_else(|failure| self.fail(cx, &failure, caller));
             }
             Step::Create(queue, place) => return declaring.create(cx, endpoint, caller, queue, place),
@@ -157,7 +157,7 @@ impl Session {
                 Ok(())
             }
             Step::Replace(queue) => declaring.declare_again(cx, endpoint, caller, queue),
-            Step::State(asked) => self.state_call_again(cx, caller, asked),
+            Step::State(asked) => self.state_call_again(cx, caller, asked, true),
             Step::Retry(retry) => self.try_again(cx, caller, *retry),
             Step::Create(..)
             | Step::Inspect(..)

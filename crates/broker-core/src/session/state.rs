@@ -36,14 +36,18 @@ pub(crate) struct Asked {
     call: Box<StateCall>,
     /// Of each retained message of an update.
     outcomes: Vec<Outcome>,
+    /// Set if a claim has come with the command that creates the state queue.
+    creates: bool,
 }
 
 impl Session {
+    /// `is_verified` says that this node has just applied all committed metadata.
     pub(super) fn state_call(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
         caller: Caller,
         call: Box<StateCall>,
+        is_verified: bool,
     ) -> Result<(), Failure> {
         if matches!(*call, StateCall::Claim(_)) && !self.enter_state_queue(cx.shared) {
             let command = queues::declare_state_queue(&cx.shared.client)?;
@@ -52,13 +56,16 @@ impl Session {
                 &self.endpoint,
                 caller,
                 command,
-                Step::State(Asked { call, outcomes: Vec::new() }),
+                Step::State(Asked { call, outcomes: Vec::new(), creates: false }),
             );
             return Ok(());
         }
         let (place, mut outcomes) = (self.state_queue.ok_or_else(client_id_lost)?, Vec::new());
+        // The queue's declarer may not have created it yet. Stale metadata could bring back a deleted one.
+        let creates =
+            matches!(*call, StateCall::Claim(_)) && (is_verified || cx.shared.client.services.metadata().has_lease());
         let command = match &*call {
-            StateCall::Claim(claim) => self.claim(cx.shared, place, claim)?,
+            StateCall::Claim(claim) => self.claim(cx.shared, place, claim, creates)?,
             &StateCall::Release { expiry_ms, keeps_will } => KeyedCommand::Release { expiry_ms, keeps_will },
             StateCall::Update { notes, retained, conditions } => {
                 let notes = permitted_notes(&mut cx.shared.client, notes, conditions)?;
@@ -94,7 +101,7 @@ impl Session {
             &mut self.endpoint,
             caller,
             (place.group, command),
-            Step::State(Asked { call, outcomes }),
+            Step::State(Asked { call, outcomes, creates }),
         );
         Ok(())
     }
@@ -105,8 +112,9 @@ impl Session {
         cx: &mut Context<'_, impl Protocol>,
         caller: Caller,
         Asked { call, .. }: Asked,
+        is_verified: bool,
     ) -> Result<(), Failure> {
-        let result = self.state_call(cx, caller, call.clone());
+        let result = self.state_call(cx, caller, call.clone(), is_verified);
         result.or_else(|failure| self.ask_backend(cx, super::request::Call::State(call).into(), failure))
     }
 
@@ -130,7 +138,12 @@ impl Session {
                     return self.ask_for_owner(cx, caller, claim.id.clone(), asked);
                 }
                 Answer::Reply(Reply::Clients(page)) if self.note_owner(&cx.shared.client, &claim.id, page) => {
-                    return self.state_call_again(cx, caller, asked);
+                    return self.state_call_again(cx, caller, asked, false);
+                }
+                Answer::Reply(Reply::Refused(Refusal::NoSuchQueue)) if !asked.creates => {
+                    self.declaring.operations.set(caller, Step::State(asked));
+                    cx.shared.client.await_metadata(self.endpoint.address(), caller.operation);
+                    return Ok(());
                 }
                 _ => {}
             }
@@ -188,14 +201,18 @@ impl Session {
     }
 
     /// Attaches the owner, and returns the command that has to follow in the same chunk.
-    fn claim(&mut self, shared: &mut Shared, place: Place, claim: &Claim) -> Result<KeyedCommand, Failure> {
+    fn claim(
+        &mut self,
+        shared: &mut Shared,
+        place: Place,
+        claim: &Claim,
+        creates: bool,
+    ) -> Result<KeyedCommand, Failure> {
         queues::check_claim(&mut shared.client, claim)?;
         let handover =
             if self.is_owner_gone() { queues::handover(&mut shared.client, claim)? } else { queue::Handover::Refuse };
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
-        // The queue's declarer may not have come that far. Stale metadata could bring back a deleted one.
-        let metadata = shared.client.services.metadata();
-        let create = metadata.has_lease().then(|| create_command(&metadata.read(), place.queue));
+        let create = creates.then(|| create_command(&shared.client.services.metadata().read(), place.queue));
         let endpoint = &mut self.endpoint;
         endpoint.holds_in(place.group);
         let chunk = endpoint.chunk(shared, place.group);

@@ -23,6 +23,21 @@ fn payloads(packets: Vec<Packet>) -> Vec<Bytes> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_connects_of_a_virtual_host_need_no_lease_on_the_metadata() {
+    let (fake, broker) = Fake::start();
+    fake.lose_lease();
+    fake.hold_metadata();
+    let mut declarer = Peer::open(&broker, Config::default(), named("declarer"));
+    assert_eq!(declarer.take().await, []);
+    fake.release_metadata();
+    // It finds the state queue in the metadata before the declarer has created it.
+    let mut second = Peer::open(&broker, Config::default(), named("second"));
+    for peer in [&mut second, &mut declarer] {
+        assert!(matches!(peer.next_answers().await[..], [Packet::ConnAck { reason: Reason::SUCCESS, .. }]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_connect_waits_until_the_last_connection_has_read_its_socket() {
     for (disconnects, expected) in [(true, &["last", "next"][..]), (false, &["last", "will", "next"])] {
         let (_fake, broker) = Fake::start();
