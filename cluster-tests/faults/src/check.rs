@@ -116,7 +116,7 @@ pub fn all(plan: &Plan, events: impl Iterator<Item = Result<Event>>) -> Result<V
         Box::new(phantom::Phantom::new(RACED)),
         Box::new(confirms::Confirms::default()),
         Box::new(returns::Returns::new(STRAYED)),
-        Box::new(redelivered::Redelivered::default()),
+        Box::new(redelivered::Redelivered::new(plan)),
         Box::new(holders::Holders::default()),
         Box::new(acked::Acked::default()),
         Box::new(order::Order::new(plan)),

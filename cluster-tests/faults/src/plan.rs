@@ -5,6 +5,8 @@ use std::num::NonZeroU64;
 use bytes::Bytes;
 use types::{FieldTable, FieldValue, ShortStr};
 
+const DELIVERY_LIMIT: &str = "x-delivery-limit";
+
 /// The queues of a scenario and all its clients.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
@@ -128,6 +130,11 @@ impl QueuePlan {
         !self.consumers.is_empty() || !self.late_consumers.is_empty()
     }
 
+    /// Whether the queue has a delivery limit, and so tells all consumers the count of failed deliveries.
+    pub fn has_delivery_limit(&self) -> bool {
+        self.arguments.iter().any(|(name, _)| *name == DELIVERY_LIMIT)
+    }
+
     /// Returns the arguments as a field table.
     pub fn table(&self) -> FieldTable {
         let mut table = FieldTable::default();
@@ -147,7 +154,9 @@ impl Plan {
         let dying = ConsumerPlan { crash_per_10_000: 15, prefetch: 10, ..ConsumerPlan::default() };
         let queue =
             |name: &str, consumer| QueuePlan::new(name).consumer(consumer).consumer(consumer).consumer(consumer);
-        let queues = vec![queue("fenced", fenced), queue("requeued", requeuing), queue("dying", dying)];
+        // No message reaches this limit.
+        let counting = |name, consumer| queue(name, consumer).argument(DELIVERY_LIMIT, FieldValue::I32(1_000_000));
+        let queues = vec![queue("fenced", fenced), counting("requeued", requeuing), counting("dying", dying)];
         Plan { queues, strayers: 1, has_amqp10: true, ..Plan::default() }
     }
 

@@ -3,7 +3,10 @@
 use std::collections::HashMap;
 
 use super::{Checker, Finding, Findings};
-use crate::history::{Event, Id, Op};
+use crate::{
+    history::{Event, Id, Op},
+    plan::Plan,
+};
 
 #[derive(Debug, Default)]
 struct Seen {
@@ -15,7 +18,16 @@ struct Seen {
 #[derive(Debug, Default)]
 pub(super) struct Redelivered {
     seen: HashMap<(u16, Id), Seen>,
+    /// The queues without a delivery limit. They tell clients of AMQP 0-9-1 no count.
+    uncounted: Vec<u16>,
     findings: Findings,
+}
+
+impl Redelivered {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let uncounted = (0..).zip(&plan.queues).filter(|(_, queue)| !queue.has_delivery_limit());
+        Redelivered { uncounted: uncounted.map(|(place, _)| place).collect(), ..Redelivered::default() }
+    }
 }
 
 impl Checker for Redelivered {
@@ -24,8 +36,7 @@ impl Checker for Redelivered {
         let seen = self.seen.entry((queue, id)).or_default();
         if event.redelivered {
             let (count, least) = (event.delivery_count, seen.counts[usize::from(event.counts_interruption)]);
-            // In AMQP 0-9-1, a classic queue without a delivery limit tells no count.
-            let is_told = count > 0 || event.counts_interruption;
+            let is_told = event.counts_interruption || !self.uncounted.contains(&queue);
             if is_told && count < least {
                 let example = || format!("{id:?} of queue {queue}: {count} after {least}");
                 self.findings.add("I5", "the delivery count went back", example);
@@ -76,6 +87,9 @@ mod tests {
         let counted = |count| Event { delivery_count: count, ..again(5, 1) };
         assert_eq!(check(Redelivered::default(), &[counted(1), counted(1), counted(2)]), []);
         assert_eq!(invariants(&check(Redelivered::default(), &[counted(2), counted(1)])), ["I5"]);
-        assert_eq!(check(Redelivered::default(), &[counted(2), counted(0)]), []);
+        for (queue, expected) in [(0, &[][..]), (1, &["I5"]), (2, &["I5"])] {
+            let events = [2, 0].map(|count| Event { queue: Some(queue), ..counted(count) });
+            assert_eq!(invariants(&check(Redelivered::new(&Plan::standard()), &events)), expected);
+        }
     }
 }
