@@ -130,5 +130,4 @@ def metrics(node: Node) -> set[str]:
         for name, labels in re.findall(r"^(\w+)(\{.*\})? ", node.get(path).text, re.MULTILINE):
             metric = f"{path.partition('?')[0]} {name}"
             found |= {f"{metric} {label}" for label in re.findall(r'(\w+)="(?:[^"\\]|\\.)*"', labels)} or {metric}
-    # It has a series only once some work was slow. The declared metrics have its name and label.
-    return {entry for entry in found if "quorate_replication_longest_work_seconds" not in entry}
+    return found

@@ -1,6 +1,6 @@
 //! Measures the longest piece of work on each Raft thread. It delays the heartbeats of all groups of that thread.
 
-use std::{collections::BTreeMap, thread, time::Duration};
+use std::{cell::Cell, collections::BTreeMap, thread, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -26,6 +26,11 @@ struct Longest {
 /// By the name of the thread.
 static LONGEST: Mutex<BTreeMap<String, Longest>> = Mutex::new(BTreeMap::new());
 
+thread_local! {
+    /// Set once the thread is in [`LONGEST`]. Its series must exist even if all its work is short.
+    static IS_LISTED: Cell<bool> = const { Cell::new(false) };
+}
+
 impl Longest {
     fn with(self, now: Instant, taken: Duration) -> Self {
         if now < self.since + WINDOW {
@@ -42,7 +47,7 @@ pub(crate) fn ended(begun: Instant, group: GroupId, describe: impl FnOnce() -> S
     if taken > LOGGED_ABOVE {
         tracing::warn!(group_id = %group, work = describe(), ms = taken.as_millis(), "one piece of work has held up a Raft thread");
     }
-    if taken >= MEASURED_FROM {
+    if !IS_LISTED.replace(true) || taken >= MEASURED_FROM {
         let mut all = LONGEST.lock();
         let first = Longest { since: now, current: taken, earlier: Duration::ZERO };
         let longest = all.entry(thread::current().name().unwrap_or_default().to_owned()).or_insert(first);
