@@ -106,8 +106,12 @@ impl ListQuery {
         show: impl Fn(&R, &Ranges) -> Value + Send + 'static,
     ) -> Outcome {
         let total = rows.len();
-        if let Some(page) = &self.page {
-            rows = NameFilter::new(|name: &[u8]| page.names.have(name)).select(rows, |row| names(row)[1])?;
+        match self.page.as_ref().map(Page::names) {
+            Some(wanted @ Names::Like(_)) => {
+                rows = NameFilter::new(|name: &[u8]| wanted.have(name)).select(rows, |row| names(row)[1])?;
+            }
+            Some(wanted) => rows.retain(|row| wanted.have(names(row)[1])),
+            None => {}
         }
         rows.sort_by(|one, other| names(one).cmp(&names(other)));
         if let Some(path) = &self.sort {
