@@ -1,6 +1,8 @@
 //! How long one client's work may keep a thread. A node may have a single thread for all clients and for replication.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// The length of a time slice: far less than peers wait for a heartbeat, and long enough for some thousand messages.
 const LENGTH: Duration = Duration::from_millis(10);

@@ -117,6 +117,8 @@ fn is_spare(address: SocketAddr, setting: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write;
+
     use super::*;
 
     fn addresses(setting: &str) -> Vec<String> {
@@ -148,17 +150,24 @@ mod tests {
         assert!(error.contains("cannot listen on 127.0.0.1") && error.contains("listen.amqp"), "{error}");
     }
 
+    /// Without IPv6, reports a skip that `cargo xtask test` counts. The test harness would capture `println!`.
+    fn listener_with_ipv6() -> Option<std::net::TcpListener> {
+        let listener = std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, 0));
+        let skip = |error| io::stdout().write_all(format!("\nskipped: no IPv6 on loopback: {error}\n").as_bytes());
+        listener.map_err(|error| skip(error).unwrap()).ok()
+    }
+
     #[tokio::test]
     async fn all_addresses_of_both_families_can_be_named() {
-        let port = listen("listen.amqp", "0.0.0.0:0").unwrap()[0].local_addr().unwrap().port();
-        if loopback().count() == 2 {
+        if listener_with_ipv6().is_some() {
+            let port = harness::free_port();
             assert_eq!(listen("listen.amqp", &format!("0.0.0.0:{port},[::]:{port}")).unwrap().len(), 2);
         }
     }
 
     #[tokio::test]
     async fn another_program_on_the_second_address_of_localhost_keeps_no_node_from_starting() {
-        let Ok(other) = std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, 0)) else { return };
+        let Some(other) = listener_with_ipv6() else { return };
         let port = other.local_addr().unwrap().port();
         assert_eq!(listen("listen.amqp", &format!("localhost:{port}")).unwrap().len(), 1);
         assert_eq!(needed("listen.amqp", &format!("localhost:{port}")).unwrap().len(), 1);

@@ -279,10 +279,10 @@ mod tests {
         assert_eq!(receiver.recv(), Ok(1));
         assert!(start.elapsed() >= QUIET);
         sender.send_quietly(2).unwrap();
+        assert!(receiver.0.state.lock().quiet_until.is_some());
         sender.send(3).unwrap();
-        let start = Instant::now();
+        assert_eq!(receiver.0.state.lock().quiet_until, None);
         assert_eq!((receiver.recv(), receiver.recv()), (Ok(2), Ok(3)));
-        assert!(start.elapsed() < QUIET);
         // Whatever it waits for when it comes: the end of a wait, a loud one, or the end of all.
         let taking = thread::spawn(move || std::iter::from_fn(|| receiver.recv().ok()).collect::<Vec<_>>());
         for n in 0..1000 {

@@ -8,14 +8,14 @@ use std::{
         Arc,
         atomic::{AtomicU32, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use metadata::{Command, Reply};
 use parking_lot::Mutex;
 use replication::{Metadata, MetadataUnavailable};
 use telemetry::TaskKind;
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::Instant};
 use types::QueueId;
 
 use super::mailbox::{Address, Completion, Mail, Mailbox};

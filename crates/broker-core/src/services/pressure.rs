@@ -12,12 +12,12 @@ use std::{
         Arc, OnceLock,
         atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use metadata::{Command, ConnectionId, Destination, Machine};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::{sync::Semaphore, time::Instant};
 use types::ShortStr;
 
 use super::{Services, mailbox::Mail};

@@ -6,14 +6,14 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use metadata::BindingCursor;
 use parking_lot::{Mutex, RwLock};
 use queue::CancelReason;
 use replication::ChunkReplies;
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::Instant};
 use types::{ConsumerKey, NodeId, QueueId, SessionId, ShortStr};
 
 use super::{
@@ -156,7 +156,7 @@ impl Registry {
             Some(Recipient::Channel(mailbox, channel)) => {
                 let (mailbox, to) = (Arc::clone(mailbox), Address { channel: *channel, session });
                 drop(shard);
-                mailbox.push(Mail::Replied { to, token, replies, at: tokio::time::Instant::now() });
+                mailbox.push(Mail::Replied { to, token, replies, at: Instant::now() });
             }
             Some(Recipient::Listener(listener)) => {
                 let listener = Arc::clone(listener);

@@ -26,7 +26,7 @@ fn permit(fake: &Fake, user: &str, configure: &str, write: &str, read: &str) {
     fake.change(Command::SetPermissions(SetPermissions { user: short(user), vhost: short("/"), permissions }));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_wrong_password_is_refused() {
     let (_fake, broker) = Fake::start();
     for (user, password) in [("guest", "wrong"), ("nobody", "guest")] {
@@ -35,7 +35,7 @@ async fn a_wrong_password_is_refused() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_challenge_is_answered_with_the_password() {
     let (_fake, broker) = Fake::start();
     for (user, password, is_right) in [("guest", "guest", true), ("guest", "wrong", false), ("nobody", "guest", false)]
@@ -54,7 +54,7 @@ async fn a_challenge_is_answered_with_the_password() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nobody_is_somebody_where_the_configuration_says_whom() {
     let (_fake, broker) = Fake::start_with(|config| config.anonymous_user = Some(short("guest")));
     let mut client = Client::start(&broker, "ANONYMOUS", "whoever", LOOPBACK).await;
@@ -68,7 +68,7 @@ async fn nobody_is_somebody_where_the_configuration_says_whom() {
     client.expect_connection_error(ReplyCode::AccessRefused, &text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn guest_may_come_from_this_host_alone() {
     let (fake, broker) = Fake::start();
     let mut client = Client::log_in(&broker, "guest", "guest", ELSEWHERE).await;
@@ -79,7 +79,7 @@ async fn guest_may_come_from_this_host_alone() {
     client.open_vhost("/").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_vhost_must_be_there_and_open_to_the_user() {
     let (fake, broker) = Fake::start();
     let mut client = Client::log_in(&broker, "guest", "guest", LOOPBACK).await;
@@ -92,7 +92,7 @@ async fn a_vhost_must_be_there_and_open_to_the_user() {
     client.expect_connection_error(ReplyCode::NotAllowed, "access to vhost 'v' refused for user 'guest'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_operation_needs_its_permissions() {
     let (fake, broker) = Fake::start();
     let mut guest = Client::connect(&broker).await;
@@ -128,7 +128,7 @@ async fn each_operation_needs_its_permissions() {
     client.expect_channel_error(ReplyCode::AccessRefused, &of_exchange("write", "amq.default")).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_permission_that_is_taken_away_is_missed_at_once() {
     let (fake, broker) = Fake::start();
     put_user(&fake, "app");

@@ -9,7 +9,7 @@ use crate::{
     fake::Fake,
 };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_deletion_that_is_refused_is_refused_though_the_answer_was_lost() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -28,7 +28,7 @@ async fn a_deletion_that_is_refused_is_refused_though_the_answer_was_lost() {
     assert_eq!(client.expect::<queue::DeclareOk>().await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_purge_whose_answer_was_lost_drops_nothing_that_came_since() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

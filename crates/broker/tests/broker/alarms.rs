@@ -7,7 +7,7 @@ use crate::{
     fake::Fake,
 };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_alarm_blocks_publishers_until_it_is_cleared() {
     let (_fake, broker) = Fake::start();
     let mut publisher = Client::connect(&broker).await;
@@ -28,7 +28,7 @@ async fn an_alarm_blocks_publishers_until_it_is_cleared() {
     assert!(publisher.handler.wants_input());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_first_publish_under_an_alarm_is_taken_and_blocks() {
     let (_fake, broker) = Fake::start();
     broker.set_alarm(Some("low on memory"));
@@ -42,7 +42,7 @@ async fn the_first_publish_under_an_alarm_is_taken_and_blocks() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_committed_acknowledgement_waits_for_a_blocked_publish_on_another_channel() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -68,7 +68,7 @@ async fn a_committed_acknowledgement_waits_for_a_blocked_publish_on_another_chan
     assert_eq!(client.declare("results").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn acknowledgements_and_a_close_get_past_a_blocked_publish() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -27,7 +27,7 @@ fn refusals(log: &Log) -> Vec<String> {
     log.lines().into_iter().filter(|line| line.starts_with("WARN access ")).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_refusal_of_a_right_has_one_entry() {
     let (log, _guard) = Log::audit();
     let (fake, broker) = Fake::start();
@@ -42,7 +42,7 @@ async fn each_refusal_of_a_right_has_one_entry() {
     assert_eq!(refusals(&log), [format!(r#"WARN access {who} reason="{text}""#)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_in_another_users_name_has_an_entry() {
     let (log, _guard) = Log::audit();
     let (fake, broker) = Fake::start();
@@ -59,7 +59,7 @@ async fn a_message_in_another_users_name_has_an_entry() {
     assert!(lines.len() == 1 && lines[0].ends_with(&format!(r#"reason="{text}""#)), "{lines:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn mistakes_are_no_refusals() {
     let (log, _guard) = Log::audit();
     let (_fake, broker) = Fake::start();
@@ -75,7 +75,7 @@ async fn mistakes_are_no_refusals() {
     assert_eq!(refusals(&log), Vec::<String>::new());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_that_ends_with_a_renewed_secret_has_an_entry() {
     let (log, _guard) = Log::audit();
     let (fake, broker) = Fake::start();

@@ -39,7 +39,7 @@ fn batch_mandatory(client: &mut Client, key: &str) {
     client.publish_with("", key, true, &BasicProperties::default(), "m");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_missing_exchange_is_reported_and_nothing_behind_it_is_stored() {
     for closes in Closes::BOTH {
         let (_fake, broker) = Fake::start();
@@ -55,7 +55,7 @@ async fn a_missing_exchange_is_reported_and_nothing_behind_it_is_stored() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_mandatory_message_is_returned() {
     for closes in Closes::BOTH {
         let (_fake, broker) = Fake::start();
@@ -67,7 +67,7 @@ async fn a_mandatory_message_is_returned() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_mandatory_message_is_returned_before_a_later_error() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -77,7 +77,7 @@ async fn a_mandatory_message_is_returned_before_a_later_error() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, "unknown delivery tag 9").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_close_waits_for_a_mandatory_message_in_flight_unless_it_is_to_be_confirmed() {
     for confirms in [false, true] {
         let (fake, broker) = Fake::start();
@@ -97,7 +97,7 @@ async fn a_close_waits_for_a_mandatory_message_in_flight_unless_it_is_to_be_conf
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn methods_are_answered_and_the_error_of_one_without_an_answer_is_reported() {
     for closes in Closes::BOTH {
         let (_fake, broker) = Fake::start();
@@ -112,7 +112,7 @@ async fn methods_are_answered_and_the_error_of_one_without_an_answer_is_reported
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_is_answered() {
     for closes in Closes::BOTH {
         let (_fake, broker) = Fake::start();
@@ -128,7 +128,7 @@ async fn a_commit_is_answered() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_error_of_the_connection_is_reported() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -145,7 +145,7 @@ async fn an_error_of_the_connection_is_reported() {
     Closes::Connection.expect_ok(&mut client).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_draining_channel_gets_no_deliveries() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);

@@ -8,7 +8,7 @@ use crate::{
     fake::{Fake, SHARDS},
 };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_batch_is_confirmed_by_one_ack_when_its_group_has_answered() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -28,7 +28,7 @@ async fn a_batch_is_confirmed_by_one_ack_when_its_group_has_answered() {
     assert_eq!(client.handler.publish_bytes_in_flight(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_queues_of_two_groups_is_confirmed_once_by_both() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -46,7 +46,7 @@ async fn a_message_for_queues_of_two_groups_is_confirmed_once_by_both() {
     assert!(client.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_of_a_group_that_gives_up_are_nacked() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -61,7 +61,7 @@ async fn messages_of_a_group_that_gives_up_are_nacked() {
     assert_eq!(client.expect::<basic::Ack>().await.delivery_tag, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_whose_answer_was_lost_are_confirmed() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -74,7 +74,7 @@ async fn messages_whose_answer_was_lost_are_confirmed() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn exactly_the_messages_that_a_queue_rejected_are_nacked() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -92,7 +92,7 @@ async fn exactly_the_messages_that_a_queue_rejected_are_nacked() {
     assert_eq!(verdicts(&mut client, 5).await, [true, false, true, false, true]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_one_of_several_groups_rejected_is_nacked() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -106,7 +106,7 @@ async fn a_message_that_one_of_several_groups_rejected_is_nacked() {
     assert_eq!(verdicts(&mut client, 4).await, [true, false, false, true]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_for_a_queue_that_may_reject_are_nacked_when_the_answer_was_lost() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -121,7 +121,7 @@ async fn messages_for_a_queue_that_may_reject_are_nacked_when_the_answer_was_los
     assert_eq!(client.expect::<basic::Nack>().await.delivery_tag, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_full_queue_that_rejects_takes_what_fits_and_nacks_the_rest() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -161,7 +161,7 @@ async fn verdicts(client: &mut Client, count: usize) -> Vec<bool> {
     verdicts.into_iter().flatten().collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_whose_queue_is_deleted_meanwhile_is_confirmed() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -176,7 +176,7 @@ async fn a_message_whose_queue_is_deleted_meanwhile_is_confirmed() {
     other.expect::<queue::DeleteOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn too_much_in_flight_stops_the_reading_until_it_is_answered() {
     let (fake, broker) = Fake::start_with(|config| config.in_flight_bytes_max = 1000);
     let mut client = Client::connect(&broker).await;

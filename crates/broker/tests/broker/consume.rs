@@ -13,7 +13,7 @@ use crate::{
     fake::Fake,
 };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn consume_ok_comes_before_the_first_delivery() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -24,7 +24,7 @@ async fn consume_ok_comes_before_the_first_delivery() {
     assert_eq!(client.expect_delivery().await.1, "m");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_without_tag_gets_one() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -36,7 +36,7 @@ async fn a_consumer_without_tag_gets_one() {
     assert_eq!(client.expect_delivery().await.0.consumer_tag, tag);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_tag_in_use_closes_the_connection() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -46,7 +46,7 @@ async fn a_tag_in_use_closes_the_connection() {
     client.expect_connection_error(ReplyCode::NotAllowed, "attempt to reuse consumer tag 'c'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exclusive_consumer_is_alone() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -58,7 +58,7 @@ async fn an_exclusive_consumer_is_alone() {
     other.expect_channel_error(ReplyCode::AccessRefused, "queue 'q' in vhost '/' in exclusive use").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn consuming_from_nothing_is_not_found() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -66,7 +66,7 @@ async fn consuming_from_nothing_is_not_found() {
     client.expect_channel_error(ReplyCode::NotFound, "no queue 'q' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_priority_must_be_a_number() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -92,7 +92,7 @@ fn arguments(fields: &[(&str, FieldValue)]) -> FieldTable {
     FieldTable(fields.iter().map(|(name, value)| (short(name), value.clone())).collect())
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumers_priority_is_handed_to_its_queue() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -103,7 +103,7 @@ async fn a_consumers_priority_is_handed_to_its_queue() {
     assert_eq!(attached(&fake).0.priority, -3);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn of_the_timeouts_of_consumer_queue_and_node_the_nearest_counts() {
     let (fake, broker) = Fake::start_with(|config| config.consumer_timeout_ms = Some(1));
     let mut client = Client::connect(&broker).await;
@@ -132,7 +132,7 @@ async fn of_the_timeouts_of_consumer_queue_and_node_the_nearest_counts() {
     assert_eq!(attached(&fake).0.timeout_ms, None, "what is not held cannot be held too long");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_with_a_timeout_is_given_no_more_than_its_client_may_hold() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -147,7 +147,7 @@ async fn a_consumer_with_a_timeout_is_given_no_more_than_its_client_may_hold() {
     assert_eq!(attached(&fake).0.prefetch, 100);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_timeout_that_is_none_is_refused() {
     for (value, why) in [
         (FieldValue::I32(-5), "{value_negative,-5}"),
@@ -163,7 +163,7 @@ async fn a_timeout_that_is_none_is_refused() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_that_held_a_message_for_too_long_is_over_and_its_late_acks_are_passed_over() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -187,7 +187,7 @@ async fn a_consumer_that_held_a_message_for_too_long_is_over_and_its_late_acks_a
     client.expect_delivery().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_transaction_that_acknowledges_a_timed_out_delivery_publishes_nothing() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -210,7 +210,7 @@ async fn a_transaction_that_acknowledges_a_timed_out_delivery_publishes_nothing(
     assert_eq!(Client::connect(&broker).await.declare("results").await.message_count, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_repeated_timeout_notice_does_not_cancel_a_new_consumer_with_the_same_tag() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -225,7 +225,7 @@ async fn a_repeated_timeout_notice_does_not_cancel_a_new_consumer_with_the_same_
     assert!(client.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_single_active_consumer_is_not_exclusive() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -236,7 +236,7 @@ async fn a_single_active_consumer_is_not_exclusive() {
     client.expect_channel_error(ReplyCode::AccessRefused, "queue 'q' in vhost '/' in exclusive use").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cancelled_consumer_gets_no_more_and_keeps_what_it_holds() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -255,7 +255,7 @@ async fn a_cancelled_consumer_gets_no_more_and_keeps_what_it_holds() {
     assert_eq!(client.expect_delivery().await.1, "later");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn cancelling_what_is_not_there_succeeds() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -263,7 +263,7 @@ async fn cancelling_what_is_not_there_succeeds() {
     assert_eq!(client.expect::<basic::CancelOk>().await.consumer_tag, short("c"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_is_told_when_its_queue_is_deleted() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -275,7 +275,7 @@ async fn a_consumer_is_told_when_its_queue_is_deleted() {
     assert_eq!(client.expect::<basic::Cancel>().await.consumer_tag, short("c"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_without_limit_is_granted_credit_as_it_takes_messages() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -295,7 +295,7 @@ async fn a_consumer_without_limit_is_granted_credit_as_it_takes_messages() {
     assert!((2..200).contains(&grants), "{grants}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_that_does_not_read_is_sent_no_more_than_its_credit() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -327,7 +327,7 @@ async fn a_client_that_does_not_read_is_sent_no_more_than_its_credit() {
     assert!(delivered() > 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn basic_get_is_refused_where_one_consumer_gets_everything() {
     for kind in ["classic", "quorum"] {
         let (_fake, broker) = Fake::start();
@@ -347,7 +347,7 @@ async fn basic_get_is_refused_where_one_consumer_gets_everything() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_was_held_for_too_long_goes_to_another_consumer() {
     let (fake, broker) = Fake::start();
     let (mut slow, mut next) = (Client::connect(&broker).await, Client::connect(&broker).await);

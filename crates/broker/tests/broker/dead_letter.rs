@@ -116,7 +116,7 @@ pub(crate) fn bodies(fake: &Arc<Fake>) -> Vec<(GroupId, Vec<u64>)> {
     sources.collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dead_letter_reaches_the_queue_that_its_key_names() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -138,7 +138,7 @@ async fn a_dead_letter_reaches_the_queue_that_its_key_names() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn letters_that_are_told_twice_are_submitted_once() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -161,7 +161,7 @@ async fn letters_that_are_told_twice_are_submitted_once() {
     assert!(commands.contains(&settled(queue, 1, 1)), "{commands:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn at_most_once_drops_what_has_nowhere_to_go() {
     let (fake, broker) = Fake::start();
     let queue =
@@ -170,7 +170,7 @@ async fn at_most_once_drops_what_has_nowhere_to_go() {
     assert_eq!(told(&fake).await, [settled(queue, 4, 4)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_circle_without_a_rejection_ends() {
     let (fake, broker) = Fake::start();
     let queue = declare(&fake, "q", &[("x-dead-letter-exchange", "")]);
@@ -184,7 +184,7 @@ async fn a_circle_without_a_rejection_ends() {
     assert_eq!(bodies(&fake), [(SHARDS[0], vec![2])]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn at_least_once_tries_again_until_there_is_a_queue() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -210,7 +210,7 @@ async fn at_least_once_tries_again_until_there_is_a_queue() {
     client.expect::<basic::GetOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn at_least_once_goes_on_when_answers_are_lost_and_tries_again_what_failed() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -239,7 +239,7 @@ async fn at_least_once_goes_on_when_answers_are_lost_and_tries_again_what_failed
     assert_eq!(told(&fake).await, [retried(queue, 2)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn at_least_once_tries_again_when_the_only_target_was_just_deleted() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -284,7 +284,7 @@ async fn next_dead(client: &mut Client) -> (String, String, i64) {
     (String::from_utf8(heard.body.to_vec()).unwrap(), reason, count)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_client_rejects_and_what_a_queue_cannot_hold_is_dead_lettered_in_order() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -312,7 +312,7 @@ async fn what_a_client_rejects_and_what_a_queue_cannot_hold_is_dead_lettered_in_
     assert_eq!(next_dead(&mut client).await, ("b".into(), "rejected".into(), 1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_goes_round_by_rejections_is_counted() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -326,7 +326,7 @@ async fn a_message_that_goes_round_by_rejections_is_counted() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_history_that_a_client_publishes_means_nothing() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -355,7 +355,7 @@ async fn let_tasks_run() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_letter_is_unroutable_only_by_fresh_metadata() {
     let (fake, broker) = Fake::start();
     let queue = declare(&fake, "q", &[("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead")]);

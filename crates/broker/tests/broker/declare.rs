@@ -21,7 +21,7 @@ fn argument(name: &str, value: FieldValue) -> FieldTable {
     FieldTable(vec![(short(name), value)])
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_is_there_tells_its_depth() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -40,7 +40,7 @@ async fn a_queue_that_is_there_tells_its_depth() {
     assert_eq!(ok.consumer_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_without_name_gets_one_that_stands_for_the_empty_name() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -55,7 +55,7 @@ async fn a_queue_without_name_gets_one_that_stands_for_the_empty_name() {
     assert_eq!(client.expect::<queue::PurgeOk>().await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_empty_name_means_nothing_before_a_declare() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -63,7 +63,7 @@ async fn the_empty_name_means_nothing_before_a_declare() {
     client.expect_channel_error(ReplyCode::NotFound, "no previously declared queue").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_passive_declare_of_nothing_is_not_found() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -71,7 +71,7 @@ async fn a_passive_declare_of_nothing_is_not_found() {
     client.expect_channel_error(ReplyCode::NotFound, "no queue 'q' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn declaring_differently_is_refused_in_rabbitmqs_words() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -81,7 +81,7 @@ async fn declaring_differently_is_refused_in_rabbitmqs_words() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn reserved_names_cannot_be_declared() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -90,7 +90,7 @@ async fn reserved_names_cannot_be_declared() {
     client.expect_channel_error(ReplyCode::AccessRefused, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn arguments_that_mean_nothing_here_are_accepted() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -101,7 +101,7 @@ async fn arguments_that_mean_nothing_here_are_accepted() {
     client.expect::<queue::DeclareOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queues_machine_is_told_its_settings() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -120,7 +120,7 @@ async fn a_queues_machine_is_told_its_settings() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn declaring_a_queue_again_renews_its_time_to_expire() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -131,7 +131,7 @@ async fn declaring_a_queue_again_renews_its_time_to_expire() {
     assert!(matches!(commands[..], [Command::Touch { .. }, Command::Inspect { .. }]), "{commands:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_has_ended_is_declared_anew() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -155,7 +155,7 @@ async fn a_queue_that_has_ended_is_declared_anew() {
     assert_eq!(client.expect_delivery().await.1, "n");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn who_declared_a_queue_has_done_so_though_it_is_deleted_and_declared_otherwise_before_the_answer() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -172,7 +172,7 @@ async fn who_declared_a_queue_has_done_so_though_it_is_deleted_and_declared_othe
     assert_eq!(client.expect::<queue::DeclareOk>().await.queue, short("q"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_differs_as_far_as_this_node_knows_is_decided_on_by_a_majority() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -190,7 +190,7 @@ async fn a_queue_that_differs_as_far_as_this_node_knows_is_decided_on_by_a_major
     assert_eq!(client.expect::<queue::DeclareOk>().await.queue, short("q"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exclusive_queue_is_locked_for_other_connections() {
     let (_fake, broker) = Fake::start();
     let mut owner = Client::connect(&broker).await;
@@ -203,7 +203,7 @@ async fn an_exclusive_queue_is_locked_for_other_connections() {
     other.expect_channel_error(ReplyCode::ResourceLocked, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deleting_what_is_not_there_succeeds() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -213,7 +213,7 @@ async fn deleting_what_is_not_there_succeeds() {
     client.expect::<exchange::DeleteOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_deleted_queue_is_gone_with_its_messages_and_its_name_free() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -224,7 +224,7 @@ async fn a_deleted_queue_is_gone_with_its_messages_and_its_name_free() {
     assert_eq!(client.declare("q").await.message_count, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn conditions_of_a_delete_are_heeded() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -239,7 +239,7 @@ async fn conditions_of_a_delete_are_heeded() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, "queue 'q' in vhost '/' in use").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn exchanges_are_declared_checked_and_deleted() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -256,7 +256,7 @@ async fn exchanges_are_declared_checked_and_deleted() {
     client.expect_channel_error(ReplyCode::NotFound, "no exchange 'x' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_cannot_be_an_exchange_is_refused() {
     let (_fake, broker) = Fake::start();
     let x =
@@ -281,7 +281,7 @@ async fn what_cannot_be_an_exchange_is_refused() {
     client.expect_channel_error(ReplyCode::AccessRefused, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_cannot_be_bound_is_refused() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -299,7 +299,7 @@ async fn what_cannot_be_bound_is_refused() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exchange_bound_to_another_passes_messages_on() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -318,7 +318,7 @@ async fn an_exchange_bound_to_another_passes_messages_on() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_wait_gets_no_answer_but_an_error() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -330,7 +330,7 @@ async fn no_wait_gets_no_answer_but_an_error() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_majority_a_declare_fails_with_a_clear_text() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -343,7 +343,7 @@ async fn without_majority_a_declare_fails_with_a_clear_text() {
     client.expect_connection_error(ReplyCode::InternalError, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_lost_its_machine_gets_one_again() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -367,7 +367,7 @@ async fn a_queue_that_lost_its_machine_gets_one_again() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_unused_queue_expires_and_is_gone_from_metadata() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -387,7 +387,7 @@ async fn an_unused_queue_expires_and_is_gone_from_metadata() {
     client.expect_channel_error(ReplyCode::NotFound, "no queue 'q' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn who_says_no_wait_hears_nothing() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

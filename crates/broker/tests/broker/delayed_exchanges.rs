@@ -51,7 +51,7 @@ async fn depth(client: &mut Client, name: &str) -> u32 {
     client.expect::<queue::DeclareOk>().await.message_count
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_goes_to_the_queues_that_are_bound_when_it_is_due() {
     let (fake, mut client) = start(DataFormat::LATEST).await;
     let properties = BasicProperties { expiration: Some(short("60000")), ..delayed(vec![]) };
@@ -67,7 +67,7 @@ async fn a_message_goes_to_the_queues_that_are_bound_when_it_is_due() {
     assert_eq!(heard.properties.headers.unwrap().0, [(short("x-delay"), FieldValue::I32(-1000))]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_without_a_queue_is_returned_if_it_is_mandatory_and_else_dropped_when_due() {
     let (fake, mut client) = start(DataFormat::LATEST).await;
     client.publish_with("later", "q", true, &delayed(vec![]), "returned");
@@ -80,7 +80,7 @@ async fn a_message_without_a_queue_is_returned_if_it_is_mandatory_and_else_dropp
     assert!(matches!(&told(&fake).await[..], [::queue::Command::SettleDead { ranges, .. }] if *ranges == one));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_outlasts_the_last_binding_of_an_auto_delete_exchange() {
     let (fake, mut client) = start(DataFormat::LATEST).await;
     subscribe(&mut client, "q", vec![]).await;
@@ -93,7 +93,7 @@ async fn a_message_outlasts_the_last_binding_of_an_auto_delete_exchange() {
     assert_eq!(client.expect_delivery().await.1, "m");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dead_letter_without_a_queue_is_parked_when_it_is_due() {
     let (fake, mut client) = start(DataFormat::LATEST).await;
     let arguments = vec![("x-message-ttl", FieldValue::I32(0)), ("x-dead-letter-exchange", text("later"))];
@@ -105,7 +105,7 @@ async fn a_dead_letter_without_a_queue_is_parked_when_it_is_due() {
     assert!(matches!(told(&fake).await[..], [::queue::Command::ParkDead { .. }]));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn blind_copies_arrive_and_stay_blind() {
     let (fake, mut client) = start(DataFormat::LATEST).await;
     subscribe(&mut client, "blind", vec![]).await;
@@ -116,7 +116,7 @@ async fn blind_copies_arrive_and_stay_blind() {
     assert_eq!(client.hear().await.properties.headers.unwrap().get("BCC"), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_drops_delayed_duplicates() {
     let (fake, mut client) = start(DataFormat::LATEST).await;
     subscribe(&mut client, "q", vec![("x-message-deduplication", FieldValue::Bool(true))]).await;
@@ -129,7 +129,7 @@ async fn a_queue_drops_delayed_duplicates() {
     assert_eq!(depth(&mut client, "q").await, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_a_full_queue_refuses_is_parked() {
     let (fake, mut client) = start(DataFormat::LATEST).await;
     subscribe(&mut client, "q", vec![("x-max-length", FieldValue::I32(0)), ("x-overflow", text("reject-publish"))])
@@ -140,7 +140,7 @@ async fn a_message_that_a_full_queue_refuses_is_parked() {
     assert!(matches!(told(&fake).await[..], [::queue::Command::ParkDead { .. }]));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exchange_from_before_the_switch_gets_its_holding_queue() {
     let (fake, _client) = start(DataFormat::V5).await;
     let has_one = || replication::Metadata::read(&*fake).holding_queue(b"/", b"later").is_some();

@@ -44,7 +44,7 @@ async fn depth(client: &mut Client, queue: &str) -> u32 {
     client.expect::<queue::DeclareOk>().await.message_count
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_mandatory_message_for_a_queue_that_was_just_deleted_is_returned_before_it_is_confirmed() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = two(&broker).await;
@@ -56,7 +56,7 @@ async fn a_mandatory_message_for_a_queue_that_was_just_deleted_is_returned_befor
     assert_eq!(client.handler.publish_bytes_in_flight(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_confirms_it_is_returned_too() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = two(&broker).await;
@@ -65,7 +65,7 @@ async fn without_confirms_it_is_returned_too() {
     assert!(client.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn of_a_batch_exactly_the_mandatory_messages_without_a_queue_are_returned() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = two(&broker).await;
@@ -86,7 +86,7 @@ async fn of_a_batch_exactly_the_mandatory_messages_without_a_queue_are_returned(
     assert_eq!(depth(&mut client, "other").await, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_after_which_others_were_published_is_returned_so_that_none_is_overtaken() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = two(&broker).await;
@@ -102,7 +102,7 @@ async fn a_message_after_which_others_were_published_is_returned_so_that_none_is
     assert_eq!(client.expect::<basic::Ack>().await.delivery_tag, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_mandatory_message_that_another_queue_has_taken_is_not_returned() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = two(&broker).await;
@@ -128,7 +128,7 @@ async fn a_mandatory_message_that_another_queue_has_taken_is_not_returned() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_goes_to_the_alternate_exchange_when_its_queue_was_just_deleted() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = two(&broker).await;
@@ -158,7 +158,7 @@ async fn a_message_goes_to_the_alternate_exchange_when_its_queue_was_just_delete
     assert_eq!(depth(&mut client, "rest").await, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_has_expired_or_ended_with_its_last_consumer_takes_no_mandatory_message() {
     for is_expiring in [true, false] {
         let (fake, broker) = Fake::start();
@@ -186,7 +186,7 @@ async fn a_queue_that_has_expired_or_ended_with_its_last_consumer_takes_no_manda
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_a_queue_that_is_only_just_being_declared_comes_there() {
     for group in [SHARDS[0], GroupId::local(NODE)] {
         let (fake, broker) = Fake::start();
@@ -216,7 +216,7 @@ async fn a_message_for_a_queue_that_is_only_just_being_declared_comes_there() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_that_meets_a_deleted_queue_is_rolled_back() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = two(&broker).await;

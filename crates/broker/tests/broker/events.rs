@@ -51,7 +51,7 @@ fn text(headers: &FieldTable, name: &str) -> String {
     headers.get(name).and_then(FieldValue::as_str).unwrap_or_else(|| panic!("no {name}: {headers:?}")).to_owned()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_clients_do_is_told() {
     let (_fake, broker) = Fake::start();
     let mut listener = listener(&broker, "#").await;
@@ -82,7 +82,7 @@ async fn what_clients_do_is_told() {
     assert_eq!((text(consumer, "queue"), text(consumer, "consumer_tag")), ("q".into(), "tag".into()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn changes_of_users_and_their_permissions_are_told() {
     let (fake, broker) = Fake::start();
     let mut listener = listener(&broker, "*.#").await;
@@ -111,7 +111,7 @@ async fn changes_of_users_and_their_permissions_are_told() {
     assert_eq!((text(permission, "user"), text(permission, "write")), ("app".into(), "^w".into()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn logins_alarms_and_changes_of_queues_are_told() {
     let (_fake, broker) = Fake::start();
     let mut listener = listener(&broker, "#").await;
@@ -129,7 +129,7 @@ async fn logins_alarms_and_changes_of_queues_are_told() {
     assert_eq!(of("queue.created").get("durable"), Some(&FieldValue::Bool(true)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_late_effect_of_a_purge_is_told() {
     let (_fake, broker) = Fake::start();
     let mut listener = listener(&broker, "queue.purged_late").await;

@@ -59,7 +59,7 @@ async fn worker() -> (Arc<Fake>, Arc<Broker>, Client) {
     (fake, broker, client)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_takes_six_chunks_over_two_groups_and_one_within_a_group() {
     let (fake, broker, mut client) = worker().await;
     for chunks in [6, 1] {
@@ -73,7 +73,7 @@ async fn a_commit_takes_six_chunks_over_two_groups_and_one_within_a_group() {
     assert_eq!([depth(&broker, "in").await, depth(&broker, "out").await], [0, 2]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_goes_on_without_its_client() {
     let (fake, broker, mut client) = worker().await;
     fake.hold();
@@ -85,7 +85,7 @@ async fn a_commit_goes_on_without_its_client() {
     assert_eq!([depth(&broker, "in").await, depth(&broker, "out").await], [0, 1]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_full_queue_rolls_all_back_before_a_queue_in_memory_gets_anything() {
     let (_fake, broker, mut client) = worker().await;
     client.send(1, queue::Declare { queue: short("memory"), ..Default::default() });
@@ -100,7 +100,7 @@ async fn a_full_queue_rolls_all_back_before_a_queue_in_memory_gets_anything() {
     assert_eq!([depth(&broker, "in").await, depth(&broker, "out").await, depth(&broker, "memory").await], [1, 0, 0]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn lost_answers_of_the_first_phase_roll_all_back() {
     let (fake, broker, mut client) = worker().await;
     fake.hold();
@@ -111,7 +111,7 @@ async fn lost_answers_of_the_first_phase_roll_all_back() {
     assert_eq!([depth(&broker, "in").await, depth(&broker, "out").await], [1, 0]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_deleted_queue_rolls_back_unless_only_a_binding_has_led_to_it() {
     for (exchange, stored) in [("", 0), ("amq.direct", 1)] {
         let (_fake, broker, mut client) = worker().await;
@@ -137,7 +137,7 @@ async fn a_deleted_queue_rolls_back_unless_only_a_binding_has_led_to_it() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_duplicate_is_confirmed_and_a_counted_retry_is_none() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -165,7 +165,7 @@ async fn a_duplicate_is_confirmed_and_a_counted_retry_is_none() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_job_that_is_published_again_after_its_ack_is_no_duplicate() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -182,7 +182,7 @@ async fn a_job_that_is_published_again_after_its_ack_is_no_duplicate() {
     assert_eq!(depth(&broker, "q").await, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_input_is_released_only_when_its_output_is_in_place() {
     let (fake, broker, mut client) = worker().await;
     fake.clear_log();
@@ -199,7 +199,7 @@ async fn an_input_is_released_only_when_its_output_is_in_place() {
     assert_eq!((depth(&broker, "in").await, depth(&broker, "out").await), (0, 1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_a_client_that_the_broker_has_left_alone_fails_a_delivery() {
     for (ending, left) in [("rollback", 1), ("operator", 1), ("client", 0)] {
         let (_fake, broker) = Fake::start();
@@ -224,7 +224,7 @@ async fn only_a_client_that_the_broker_has_left_alone_fails_a_delivery() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_reaches_a_queue_that_this_node_had_not_heard_of() {
     let (fake, broker, mut client) = worker().await;
     let mut declarer = Client::connect(&broker).await;
@@ -240,7 +240,7 @@ async fn a_commit_reaches_a_queue_that_this_node_had_not_heard_of() {
     assert_eq!(depth(&broker, "late").await, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_connection_is_marked_for_small_reads_by_its_first_small_message_with_a_key() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

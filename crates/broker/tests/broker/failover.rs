@@ -14,7 +14,7 @@ use crate::{
     fake::{Fake, SHARDS},
 };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deliveries_that_are_sent_again_are_dropped() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -28,7 +28,7 @@ async fn deliveries_that_are_sent_again_are_dropped() {
     assert!(client.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deliveries_that_a_dead_leader_did_not_send_come_from_the_next() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -43,7 +43,7 @@ async fn deliveries_that_a_dead_leader_did_not_send_come_from_the_next() {
     assert_eq!((deliver.delivery_tag, body.as_str()), (2, "n"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consume_whose_answer_was_lost_is_asked_again() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -57,7 +57,7 @@ async fn a_consume_whose_answer_was_lost_is_asked_again() {
     assert!(client.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_delete_whose_answer_was_lost_is_done() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -70,7 +70,7 @@ async fn a_delete_whose_answer_was_lost_is_done() {
     client.expect_channel_error(ReplyCode::NotFound, "no queue 'q' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_purge_whose_answer_was_lost_keeps_later_messages() {
     let (fake, broker) = Fake::start();
     let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
@@ -88,7 +88,7 @@ async fn a_purge_whose_answer_was_lost_keeps_later_messages() {
     assert_eq!(client.expect_delivery().await.1, "new");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_group_that_gives_up_ends_who_waits_for_it() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -101,7 +101,7 @@ async fn a_group_that_gives_up_ends_who_waits_for_it() {
     client.expect_connection_error(ReplyCode::InternalError, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn clients_with_something_in_a_group_that_forgot_them_are_told() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -115,7 +115,7 @@ async fn clients_with_something_in_a_group_that_forgot_them_are_told() {
     bystander.declare("q").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_whose_group_gives_up_on_its_acks_is_told() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -130,7 +130,7 @@ async fn a_consumer_whose_group_gives_up_on_its_acks_is_told() {
     client.expect_connection_error(ReplyCode::InternalError, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn consumers_of_a_queue_in_a_dead_nodes_memory_are_cancelled() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -143,7 +143,7 @@ async fn consumers_of_a_queue_in_a_dead_nodes_memory_are_cancelled() {
     assert_eq!(client.expect::<basic::Cancel>().await.consumer_tag, short("c"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_of_a_dead_nodes_memory_begins_anew_in_its_heirs() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

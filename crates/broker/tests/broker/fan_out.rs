@@ -76,7 +76,7 @@ async fn depth(client: &mut Client, name: &str) -> u32 {
     client.expect::<queue::DeclareOk>().await.message_count
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn scaling_with_the_queues_of_an_exchange_does_not_depend_on_the_number_of_keys() {
     let mut measured = Vec::new();
     for (queues, keys) in [(50, 1), (50, 2), (50, 100), (500, 100)] {
@@ -101,7 +101,7 @@ fn submitted_messages(fake: &Fake) -> u32 {
     fake.log().iter().map(|submitted| submitted.blob.slot_count()).sum()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_publisher_stops_inside_one_read_when_its_messages_cost_too_much_and_others_go_on() {
     let (fake, broker, mut client) = wide(400).await;
     let mut other = Client::connect(&broker).await;
@@ -127,7 +127,7 @@ async fn a_publisher_stops_inside_one_read_when_its_messages_cost_too_much_and_o
     assert_eq!(depth(&mut client, "q399").await, 400);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_close_waits_for_messages_that_flow_control_holds_back() {
     let (fake, _broker, mut client) = wide(400).await;
     fake.hold();
@@ -145,7 +145,7 @@ async fn a_close_waits_for_messages_that_flow_control_holds_back() {
     assert_eq!(depth(&mut client, "q399").await, 400);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_keep_their_order_in_each_queue_across_chunks_and_pauses() {
     let (_fake, _broker, mut client) = wide(3).await;
     let bodies: Vec<String> = (0..30).map(|number| number.to_string()).collect();
@@ -159,7 +159,7 @@ async fn messages_keep_their_order_in_each_queue_across_chunks_and_pauses() {
     assert_eq!(drain(&mut client, "q2").await, expected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dead_letters_to_many_queues_are_bounded_in_flight_and_all_arrive() {
     let (fake, broker, mut client) = wide(400).await;
     let sources: Vec<QueueId> =

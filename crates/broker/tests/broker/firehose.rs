@@ -46,7 +46,7 @@ fn text(headers: &FieldTable, name: &str) -> String {
     headers.get(name).and_then(FieldValue::as_str).unwrap_or_else(|| panic!("no {name}: {headers:?}")).to_owned()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn publishes_and_deliveries_of_a_traced_vhost_are_copied() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -156,7 +156,7 @@ async fn declare(broker: &Arc<Broker>, name: &str, arguments: &[(&str, &'static 
     broker.read_metadata().queue_for(&short("/"), &short(name), Default::default()).unwrap().id
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_is_routed_by_its_annotations_and_only_converted_for_another_protocol() {
     let (_fake, broker) = Fake::start();
     declare(&broker, "q", &[]).await;
@@ -173,7 +173,7 @@ async fn a_message_is_routed_by_its_annotations_and_only_converted_for_another_p
     assert_eq!((heard.properties.message_id, heard.body), (Some(short("7")), Bytes::from("hi")));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_of_amqp_091_is_converted_when_it_is_fetched_or_delivered_with_its_sender() {
     let (_fake, broker) = Fake::start();
     declare(&broker, "q", &[]).await;
@@ -194,7 +194,7 @@ async fn a_message_of_amqp_091_is_converted_when_it_is_fetched_or_delivered_with
     assert_ne!(view(&message).header(b"x-sender"), Some(FieldValue::LongStr("admin".into())));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_moved_message_keeps_its_bytes() {
     let (_fake, broker) = Fake::start();
     let from = declare(&broker, "from", &[]).await;
@@ -206,7 +206,7 @@ async fn a_moved_message_keeps_its_bytes() {
     assert_eq!((&message.properties[..], &message.body[..]), (HEAD, BARE));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dead_letter_keeps_its_bare_message() {
     let (fake, broker) = Fake::start();
     declare(&broker, "dead", &[]).await;
@@ -220,7 +220,7 @@ async fn a_dead_letter_keeps_its_bare_message() {
     assert_eq!(view(&message).header(b"x-first-death-queue"), Some(FieldValue::LongStr("q".into())));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_user_id_of_another_is_refused() {
     let (_fake, broker) = Fake::start();
     declare(&broker, "q", &[]).await;

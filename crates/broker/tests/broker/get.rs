@@ -14,7 +14,7 @@ fn get(name: &str) -> basic::Get {
     basic::Get { queue: short(name), no_ack: false }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_is_fetched_with_the_count_of_those_left() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -30,7 +30,7 @@ async fn a_message_is_fetched_with_the_count_of_those_left() {
     assert!(client.expect::<basic::GetOk>().await.redelivered);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_empty_queue_says_so() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -39,7 +39,7 @@ async fn an_empty_queue_says_so() {
     client.expect::<basic::GetEmpty>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn getting_from_nothing_is_not_found() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -47,7 +47,7 @@ async fn getting_from_nothing_is_not_found() {
     client.expect_channel_error(ReplyCode::NotFound, "no queue 'q' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_purge_takes_ready_messages_only() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -61,7 +61,7 @@ async fn a_purge_takes_ready_messages_only() {
     assert_eq!(client.expect::<queue::PurgeOk>().await.message_count, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fetched_message_whose_answer_was_lost_is_answered_from_what_the_new_leader_sends() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -76,7 +76,7 @@ async fn a_fetched_message_whose_answer_was_lost_is_answered_from_what_the_new_l
     client.expect::<basic::GetEmpty>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fetched_message_that_is_sent_again_is_not_given_twice() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -90,7 +90,7 @@ async fn a_fetched_message_that_is_sent_again_is_not_given_twice() {
     client.expect::<basic::GetEmpty>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fetched_message_whose_answer_was_lost_for_good_goes_back_and_is_fetched_again() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

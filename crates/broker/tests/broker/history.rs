@@ -40,7 +40,7 @@ pub(crate) async fn drain(client: &mut Client, queue: &str) -> Vec<String> {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_bound_gets_the_last_messages_and_then_new_ones() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -58,7 +58,7 @@ async fn what_is_bound_gets_the_last_messages_and_then_new_ones() {
     assert_eq!(drain(&mut client, "q").await, ["c", "d", "e"], "they stay in the history");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn more_messages_than_one_look_finds_come_in_order() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -70,7 +70,7 @@ async fn more_messages_than_one_look_finds_come_in_order() {
     assert_eq!(drain(&mut client, "q").await, bodies[50..]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exchange_that_is_bound_routes_the_history_as_it_routes_all() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -86,7 +86,7 @@ async fn an_exchange_that_is_bound_routes_the_history_as_it_routes_all() {
     assert_eq!(drain(&mut client, "q").await, ["a.1", "a.2"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_says_so_is_not_kept_and_what_is_kept_does_not_expire() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -106,7 +106,7 @@ async fn what_says_so_is_not_kept_and_what_is_kept_does_not_expire() {
     assert_eq!(drain(&mut client, "q").await, ["kept", "short-lived"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_is_only_kept_is_returned_and_confirmed() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -131,7 +131,7 @@ async fn bind_and_hold(client: &mut Client, fake: &Fake) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_history_that_is_lost_with_its_leader_is_asked_for_again() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -144,7 +144,7 @@ async fn a_history_that_is_lost_with_its_leader_is_asked_for_again() {
     assert_eq!(drain(&mut client, "q").await, ["m"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_binding_without_its_history_is_not_answered_with_success() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -28,7 +28,7 @@ async fn exists(client: &mut Client, name: &str) -> bool {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_auto_delete_queue_goes_before_the_cancel_ok_of_its_last_consumer() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -44,7 +44,7 @@ async fn an_auto_delete_queue_goes_before_the_cancel_ok_of_its_last_consumer() {
     assert!(!exists(&mut client, "q").await);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_auto_delete_queue_goes_with_the_channel_of_its_last_consumer() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -57,7 +57,7 @@ async fn an_auto_delete_queue_goes_with_the_channel_of_its_last_consumer() {
     assert!(!exists(&mut client, "q").await);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_auto_delete_queue_that_never_had_a_consumer_stays() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -69,7 +69,7 @@ async fn an_auto_delete_queue_that_never_had_a_consumer_stays() {
     assert!(exists(&mut other, "q").await);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exclusive_queue_is_gone_when_its_connection_is_closed() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -83,7 +83,7 @@ async fn an_exclusive_queue_is_gone_when_its_connection_is_closed() {
     other.expect::<queue::DeclareOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_connection_that_is_dropped_leaves_nothing_behind() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -105,7 +105,7 @@ async fn a_connection_that_is_dropped_leaves_nothing_behind() {
     assert!(!fake.log().is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_channel_that_only_published_costs_no_command_at_its_end() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -117,7 +117,7 @@ async fn a_channel_that_only_published_costs_no_command_at_its_end() {
     assert!(fake.log().is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_operator_can_close_all_connections() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

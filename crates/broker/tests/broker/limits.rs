@@ -34,7 +34,7 @@ async fn expect_refused(broker: &Arc<Broker>, text: &str) {
     client.expect_connection_error(ReplyCode::NotAllowed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_node_has_as_many_connections_as_it_may() {
     let (_fake, broker) = Fake::start_with(|config| config.connections_max = Some(1));
     let client = Client::connect(&broker).await;
@@ -43,7 +43,7 @@ async fn the_node_has_as_many_connections_as_it_may() {
     Client::connect(&broker).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_vhost_has_as_many_connections_as_it_may() {
     let (fake, broker) = Fake::start();
     limit_vhost(&fake, 1);
@@ -57,7 +57,7 @@ async fn a_vhost_has_as_many_connections_as_it_may() {
     Client::connect(&broker).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_user_has_as_many_connections_as_it_may() {
     let (fake, broker) = Fake::start();
     limit_user(&fake, UserLimit::MaxConnections, 1);
@@ -65,7 +65,7 @@ async fn a_user_has_as_many_connections_as_it_may() {
     expect_refused(&broker, "connection refused for user 'guest': user connection limit (1) is reached").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_user_has_as_many_channels_as_it_may() {
     let (fake, broker) = Fake::start();
     limit_user(&fake, UserLimit::MaxChannels, 2);
@@ -83,7 +83,7 @@ async fn a_user_has_as_many_channels_as_it_may() {
     assert_eq!(close.reply_text, ReplyCode::NotAllowed.reply_text(text));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_other_nodes_have_counts_towards_the_limits_of_vhosts_and_users() {
     let (fake, broker) = Fake::start();
     limit_vhost(&fake, 1);
@@ -102,7 +102,7 @@ async fn what_other_nodes_have_counts_towards_the_limits_of_vhosts_and_users() {
     expect_channel_refused(&mut client, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_counted_of_connections_that_are_over() {
     let (fake, broker) = Fake::start();
     let mut closing = Client::connect(&broker).await;
@@ -117,7 +117,7 @@ async fn nothing_is_counted_of_connections_that_are_over() {
     assert!(fake.counts_nothing());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_node_has_as_many_channels_as_it_may() {
     let (_fake, broker) = Fake::start_with(|config| config.channels_max = Some(1));
     let mut client = Client::connect(&broker).await;
@@ -135,7 +135,7 @@ async fn expect_channel_refused(client: &mut Client, text: &str) {
     assert_eq!(close.reply_text, ReplyCode::NotAllowed.reply_text(text));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_channel_has_as_many_consumers_as_it_may() {
     let (_fake, broker) = Fake::start_with(|config| config.consumers_per_channel_max = 2);
     let mut client = Client::connect(&broker).await;
@@ -149,7 +149,7 @@ async fn a_channel_has_as_many_consumers_as_it_may() {
     client.expect_connection_error(ReplyCode::NotAllowed, "reached maximum (2) of consumers per channel").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_consumers_of_a_channel_are_limited_by_default_and_zero_lifts_the_limit() {
     let (_fake, broker) = Fake::start_with(|config| {
         assert_eq!(config.consumers_per_channel_max, 100_000, "the limit that the manual states");
@@ -160,7 +160,7 @@ async fn the_consumers_of_a_channel_are_limited_by_default_and_zero_lifts_the_li
     client.consume("q", "one").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn connections_end_with_their_user() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -168,7 +168,7 @@ async fn connections_end_with_their_user() {
     client.expect_connection_error(ReplyCode::ConnectionForced, "user 'guest' is deleted").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn connections_end_with_their_vhost() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

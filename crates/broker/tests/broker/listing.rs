@@ -25,7 +25,7 @@ async fn list(
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_connection_is_listed_with_its_channels_and_consumers() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -54,7 +54,7 @@ async fn a_connection_is_listed_with_its_channels_and_consumers() {
     assert_eq!(consumer.arguments, arguments);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_alarm_shows_in_the_state_of_publishers_and_others() {
     let (_fake, broker) = Fake::start();
     let mut publisher = Client::connect(&broker).await;
@@ -66,7 +66,7 @@ async fn an_alarm_shows_in_the_state_of_publishers_and_others() {
     assert_eq!(states, [ConnectionState::Blocked, ConnectionState::Blocking]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_operator_ends_the_connection_that_was_named() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

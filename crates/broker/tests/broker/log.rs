@@ -67,7 +67,7 @@ fn close() -> connection::Close {
     connection::Close { reply_code: 200, reply_text: crate::client::short("bye"), ..connection::Close::default() }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_has_one_line_when_it_comes_and_one_when_it_goes() {
     let (log, _guard) = Log::start();
     let (_fake, broker) = Fake::start();
@@ -85,7 +85,7 @@ async fn a_client_has_one_line_when_it_comes_and_one_when_it_goes() {
     assert_eq!(log.lines(), [format!("INFO client disconnected {who} {reason}")]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_that_ends_without_closing_has_one_line() {
     let (log, _guard) = Log::start();
     let (_fake, broker) = Fake::start();
@@ -98,7 +98,7 @@ async fn a_client_that_ends_without_closing_has_one_line() {
     assert!(line.ends_with(r#"reason="the connection failed: connection reset""#), "{line}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_that_is_refused_has_one_line_with_the_reason() {
     let (log, _guard) = Log::start();
     let (_fake, broker) = Fake::start();
@@ -120,7 +120,7 @@ async fn a_client_that_is_refused_has_one_line_with_the_reason() {
     assert!(line.ends_with(r#"reason="vhost nowhere not found""#), "{line}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn who_only_looks_whether_somebody_listens_is_not_in_the_log() {
     let (log, _guard) = Log::start();
     let (_fake, broker) = Fake::start();

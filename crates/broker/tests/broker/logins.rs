@@ -51,7 +51,7 @@ async fn logs_in(broker: &Arc<Broker>, user: &str, password: &str, from: IpAddr)
     gets_in(Client::start(broker, "PLAIN", &format!("\0{user}\0{password}"), from).await, "PLAIN").await
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_password_that_takes_long_to_check_keeps_nobody_waiting() {
     let (fake, broker) = Fake::start();
     put_user(&fake, "app", Some(argon2id("s3cret")));
@@ -65,7 +65,7 @@ async fn a_password_that_takes_long_to_check_keeps_nobody_waiting() {
     assert!(!logs_in(&broker, "app", "wrong", HERE).await);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_user_that_changes_while_the_password_is_checked_is_looked_at_anew() {
     let (fake, broker) = Fake::start();
     put_user(&fake, "app", Some(argon2id("s3cret")));
@@ -76,7 +76,7 @@ async fn a_user_that_changes_while_the_password_is_checked_is_looked_at_anew() {
     assert!(logs_in(&broker, "app", "another", HERE).await);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_that_hangs_up_while_its_password_is_checked_is_forgotten() {
     let (fake, broker) = Fake::start();
     put_user(&fake, "app", Some(argon2id("s3cret")));
@@ -87,7 +87,7 @@ async fn a_client_that_hangs_up_while_its_password_is_checked_is_forgotten() {
     assert!(logs_in(&broker, "app", "s3cret", HERE).await);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn who_guesses_is_stopped_and_others_are_not() {
     let (log, _guard) = Log::start();
     let (fake, broker) = Fake::start();
@@ -105,7 +105,7 @@ async fn who_guesses_is_stopped_and_others_are_not() {
     assert!(logs_in(&broker, "other", "s3cret", HERE).await);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_log_says_why_and_the_client_does_not_hear_it() {
     const DEFAULT_PASSWORD: &str = "the default password works only via localhost: give the user another one";
     let (log, _guard) = Log::start();
@@ -141,7 +141,7 @@ fn certificate(login_name: Option<&str>) -> ClientCertificate {
     ClientCertificate { subject: subject.into(), issuer: issuer.into(), validity: validity.into(), login_name }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_certificate_lets_the_user_in_whom_it_names() {
     let (log, _guard) = Log::start();
     let (fake, broker) = Fake::start();
@@ -172,7 +172,7 @@ async fn a_certificate_lets_the_user_in_whom_it_names() {
     assert!(!gets_in(client, "EXTERNAL").await, "without TLS there is no certificate");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn operators_see_how_a_connection_is_secured() {
     let (_fake, broker) = Fake::start();
     let known = secured(Some(certificate(Some("guest"))));
@@ -184,7 +184,7 @@ async fn operators_see_how_a_connection_is_secured() {
     assert_eq!(broker.secured(plain.handler.serial()), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn new_passwords_are_argon2id() {
     let (_fake, broker) = Fake::start();
     let put = |password| Command::PutUser(PutUser { user: short("app"), password, tags: vec![] });
@@ -195,7 +195,7 @@ async fn new_passwords_are_argon2id() {
     assert_eq!(broker.hash_password(&short("app"), b"").await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_settings_choose_how_new_passwords_are_stored() {
     let (_fake, broker) = Fake::start_with(|config| config.password_hashing = auth::Algorithm::Sha512);
     let hash = broker.hash_password(&short("app"), b"s3cret").await.unwrap();
@@ -224,7 +224,7 @@ async fn secure(client: &mut Client) -> String {
     String::from_utf8(client.expect::<connection::Secure>().await.challenge.to_vec()).unwrap()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_proves_that_it_knows_the_password_and_so_does_the_server() {
     let (log, _guard) = Log::start();
     let (fake, broker) = Fake::start_with(|config| config.has_scram = true);
@@ -260,7 +260,7 @@ async fn a_client_proves_that_it_knows_the_password_and_so_does_the_server() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_challenge_does_not_tell_who_there_is() {
     let (_fake, broker) = Fake::start_with(|config| config.has_scram = true);
     // The first password brings the secret that the salts are made from.

@@ -21,7 +21,7 @@ async fn queue_with_lost_messages(fake: &Fake, broker: &Arc<Broker>) -> Client {
     client
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_gets_the_messages_behind_lost_ones_whatever_limits_it() {
     for is_global in [false, true] {
         let (fake, broker) = Fake::start();
@@ -37,7 +37,7 @@ async fn a_consumer_gets_the_messages_behind_lost_ones_whatever_limits_it() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_get_passes_over_lost_messages() {
     let (fake, broker) = Fake::start();
     let mut client = queue_with_lost_messages(&fake, &broker).await;
@@ -82,7 +82,7 @@ async fn an_operator_sees_all_messages_after_a_repair_or_is_told_that_it_takes_t
     assert_eq!(bodies(&broker, queue).await, [b"a", b"b"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_move_takes_the_messages_behind_more_than_a_page_of_lost_ones() {
     let (fake, broker) = Fake::start();
     let mut client = queue_with_lost_messages(&fake, &broker).await;

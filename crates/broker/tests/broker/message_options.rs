@@ -45,7 +45,7 @@ async fn client_with_queue(broker: &std::sync::Arc<broker_core::Broker>, fake: &
     client
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn expiration_and_priority_are_handed_to_the_queue() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -58,7 +58,7 @@ async fn expiration_and_priority_are_handed_to_the_queue() {
     assert_eq!(submitted(&fake), [(1, options)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_of_a_batch_with_the_same_wishes_are_one_run() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -71,7 +71,7 @@ async fn messages_of_a_batch_with_the_same_wishes_are_one_run() {
     assert_eq!(runs, [(2, None), (2, Some(1)), (1, Some(2)), (1, None)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_delay_counts_at_exchanges_that_delay_and_is_shown_as_passed() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -113,7 +113,7 @@ async fn a_delay_counts_at_exchanges_that_delay_and_is_shown_as_passed() {
     assert_eq!(submitted(&fake), [(1, EnqueueOptions::default())], "other exchanges do not delay");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn whoever_gets_a_delayed_message_sees_that_its_delay_has_passed() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -138,7 +138,7 @@ async fn whoever_gets_a_delayed_message_sees_that_its_delay_has_passed() {
     assert_eq!(BasicProperties::decode(record.properties).unwrap(), passed);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exchange_delays_what_comes_through_another_too() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -173,7 +173,7 @@ async fn an_exchange_delays_what_comes_through_another_too() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_delivery_time_counts_on_any_queue() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -186,7 +186,7 @@ async fn a_delivery_time_counts_on_any_queue() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn copies_go_to_the_queues_of_all_keys_each_once() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -203,7 +203,7 @@ async fn copies_go_to_the_queues_of_all_keys_each_once() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nobody_sees_who_got_a_blind_copy() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -214,7 +214,7 @@ async fn nobody_sees_who_got_a_blind_copy() {
     assert_eq!(client.hear().await.properties, headers(vec![("CC", keys(&["y"]))]));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn copies_that_are_no_list_are_refused() {
     for (header, value, kind) in [("CC", text("k"), "longstr"), ("BCC", FieldValue::I32(1), "signedint")] {
         let (_fake, broker) = Fake::start();
@@ -226,7 +226,7 @@ async fn copies_that_are_no_list_are_refused() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_whose_time_is_over_is_not_delivered() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -241,7 +241,7 @@ async fn a_message_whose_time_is_over_is_not_delivered() {
     assert_eq!(client.expect_delivery().await.1, "for ever");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_of_higher_priority_come_first() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;
@@ -256,7 +256,7 @@ async fn messages_of_higher_priority_come_first() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_delayed_message_comes_when_its_time_has_come() {
     let (fake, broker) = Fake::start();
     let mut client = client_with_queue(&broker, &fake).await;

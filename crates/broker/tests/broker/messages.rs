@@ -46,7 +46,7 @@ async fn meddle(fake: &Fake, client: &mut Client, is_meant: fn(&Command) -> bool
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_move_stops_at_a_full_queue_that_drops_its_head() {
     // A queue in memory takes no part in an atomic commit.
     for durable in [true, false] {
@@ -66,7 +66,7 @@ async fn a_move_stops_at_a_full_queue_that_drops_its_head() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_a_majority_no_purge_or_deletion_is_proposed() {
     let (fake, broker) = Fake::start();
     let (mut purger, mut deleter) = (Client::connect(&broker).await, Client::connect(&broker).await);
@@ -87,7 +87,7 @@ async fn without_a_majority_no_purge_or_deletion_is_proposed() {
     assert_eq!(bodies(&broker, queue).await, [b"a"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_move_that_is_given_up_leaves_the_messages_where_they_were() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -105,7 +105,7 @@ async fn a_move_that_is_given_up_leaves_the_messages_where_they_were() {
     assert!(bodies(&broker, target).await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_client_without_a_socket_has_not_settled_goes_back() {
     let (fake, broker) = Fake::start();
     let mut other = Client::connect(&broker).await;
@@ -124,7 +124,7 @@ async fn what_a_client_without_a_socket_has_not_settled_goes_back() {
     assert_eq!(broker.connection_count(), 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_without_a_socket_is_refused_as_others_are() {
     let (_, broker) = Fake::start();
     for (user, vhost, code) in [("nobody", "/", 403), ("guest", "none", 530)] {

@@ -25,7 +25,7 @@ async fn both_held(fake: &Fake, declarer: &mut Client, other: &mut Client) {
     assert_eq!(fake.held_proposals().len(), 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_this_node_had_not_heard_of_is_found() {
     let ask: [fn(&mut Client); 4] = [
         |client| client.send(1, queue::Declare { passive: true, ..declare("q") }),
@@ -54,7 +54,7 @@ async fn a_queue_that_this_node_had_not_heard_of_is_found() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deleting_a_queue_that_this_node_had_not_heard_of_deletes_it() {
     let (fake, broker) = Fake::start();
     let (mut declarer, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
@@ -69,7 +69,7 @@ async fn deleting_a_queue_that_this_node_had_not_heard_of_deletes_it() {
     assert!(replication::Metadata::read(&*fake).queue(vhost.as_bytes(), b"q").is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_to_an_exchange_that_this_node_had_not_heard_of_is_taken_once() {
     let (fake, broker) = Fake::start();
     let (mut declarer, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
@@ -86,7 +86,7 @@ async fn a_message_to_an_exchange_that_this_node_had_not_heard_of_is_taken_once(
     assert_eq!((ack.delivery_tag, ack.multiple), (2, true));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_not_there_for_a_majority_either_is_refused() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -96,7 +96,7 @@ async fn what_is_not_there_for_a_majority_either_is_refused() {
     assert_eq!(fake.proposed() - before, 1, "it was asked for");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_a_majority_nothing_is_said_not_to_be_there() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -106,7 +106,7 @@ async fn without_a_majority_nothing_is_said_not_to_be_there() {
     client.expect_connection_error(ReplyCode::InternalError, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_a_queue_that_this_node_had_not_heard_of_comes_there() {
     let (fake, broker) = Fake::start();
     let (mut declarer, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
@@ -123,7 +123,7 @@ async fn a_message_for_a_queue_that_this_node_had_not_heard_of_comes_there() {
     assert_eq!(other.hear().await.body, "body");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_nobody_waits_for_is_dropped_without_asking_a_majority() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -133,7 +133,7 @@ async fn a_message_that_nobody_waits_for_is_dropped_without_asking_a_majority() 
     assert_eq!(fake.proposed(), before);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_a_majority_a_message_that_no_queue_takes_is_refused() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -147,7 +147,7 @@ async fn without_a_majority_a_message_that_no_queue_takes_is_refused() {
     client.qos(1, false).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn many_who_look_for_what_is_not_there_share_their_questions() {
     let (fake, broker) = Fake::start();
     let mut clients = Vec::new();
@@ -167,7 +167,7 @@ async fn many_who_look_for_what_is_not_there_share_their_questions() {
     assert_eq!(fake.proposed() - before, 2, "the first asks alone, the others together");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_waits_to_be_looked_for_counts_as_what_waits() {
     let (fake, broker) = Fake::start_with(|config| config.backlog_bytes_max = 1000);
     let mut client = Client::connect(&broker).await;
@@ -180,7 +180,7 @@ async fn what_waits_to_be_looked_for_counts_as_what_waits() {
     client.expect_channel_error(ReplyCode::NotFound, "no exchange 'nowhere' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn while_no_majority_answers_messages_do_not_wait_one_after_the_other() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -240,7 +240,7 @@ impl Stale {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_was_declared_anew_elsewhere_is_found() {
     let ask: [fn(&mut Client); 3] = [
         |client| client.send(1, basic::Get { queue: short("q"), no_ack: true }),
@@ -256,7 +256,7 @@ async fn a_queue_that_was_declared_anew_elsewhere_is_found() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deleting_a_queue_that_was_declared_anew_elsewhere_deletes_the_new_one() {
     let mut stale = Stale::start().await;
     stale.other.send(1, queue::Delete { queue: short("q"), ..queue::Delete::default() });
@@ -265,7 +265,7 @@ async fn deleting_a_queue_that_was_declared_anew_elsewhere_deletes_the_new_one()
     assert!(replication::Metadata::read(&*stale.fake).queue(b"/", b"q").is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_a_queue_that_was_declared_anew_elsewhere_goes_there() {
     let publish: [fn(&mut Client); 2] =
         [|client| client.publish("", "q", "body"), |client| client.publish_mandatory("", "q", "body")];
@@ -279,7 +279,7 @@ async fn a_message_for_a_queue_that_was_declared_anew_elsewhere_goes_there() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_a_queue_that_was_declared_anew_elsewhere_is_refused_when_it_would_come_after_later_ones() {
     let mut stale = Stale::start().await;
     stale.other.publish("", "q", "first");
@@ -291,7 +291,7 @@ async fn a_message_for_a_queue_that_was_declared_anew_elsewhere_is_refused_when_
     assert_eq!(stale.other.expect::<basic::Ack>().await.delivery_tag, 3);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_a_queue_that_is_being_deleted_is_confirmed_as_if_it_had_come_before() {
     let mut stale = Stale::start().await;
     stale.other.publish("", "q", "body");
@@ -300,7 +300,7 @@ async fn a_message_for_a_queue_that_is_being_deleted_is_confirmed_as_if_it_had_c
     assert_eq!(stale.other.expect::<basic::Ack>().await.delivery_tag, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_a_queue_that_is_gone_is_refused_when_no_majority_says_whether_there_is_another() {
     let mut stale = Stale::start().await;
     stale.other.publish("", "q", "body");
@@ -330,7 +330,7 @@ const DELETE: fn(&mut Client) =
     |client| client.send(1, queue::Delete { queue: short("q"), ..queue::Delete::default() });
 const PURGE: fn(&mut Client) = |client| client.send(1, queue::Purge { queue: short("q"), no_wait: false });
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_is_deleted_or_emptied_though_the_answer_was_lost() {
     let (mut client, _other) = answer_is_lost(DELETE, &[]).await;
     client.expect::<queue::DeleteOk>().await;
@@ -341,7 +341,7 @@ async fn a_queue_is_deleted_or_emptied_though_the_answer_was_lost() {
     client.expect::<queue::DeleteOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_was_done_to_a_queue_is_not_done_to_the_next_of_that_name_when_the_answer_was_lost() {
     for ask in [DELETE, PURGE] {
         let delete = queue::Delete { queue: short("q"), ..queue::Delete::default() };
@@ -355,17 +355,17 @@ async fn what_was_done_to_a_queue_is_not_done_to_the_next_of_that_name_when_the_
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn after_a_pause_a_message_gets_the_bindings_that_were_made_meanwhile() {
     gets_the_bindings_that_were_made_meanwhile(Fake::pause).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_a_lease_a_message_gets_the_bindings_that_were_made_meanwhile() {
     gets_the_bindings_that_were_made_meanwhile(Fake::lose_lease).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_default_exchange_needs_no_lease() {
     let (fake, broker) = Fake::start();
     let mut publisher = Client::connect(&broker).await;
@@ -377,7 +377,7 @@ async fn the_default_exchange_needs_no_lease() {
     publisher.expect::<basic::Ack>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_a_lease_a_declaration_does_not_bring_back_a_deleted_queue() {
     let (fake, broker) = Fake::start();
     let (mut deleter, mut declarer) = (Client::connect(&broker).await, Client::connect(&broker).await);

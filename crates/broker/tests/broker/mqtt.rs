@@ -34,7 +34,7 @@ fn commit(fake: &Fake) {
     fake.hold();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_publish_is_acknowledged_only_after_its_last_commit() {
     // A retained message, and the packet id at QoS 2, are committed before the message is routed.
     for (qos, retain, commits, answer) in [
@@ -56,7 +56,7 @@ async fn a_publish_is_acknowledged_only_after_its_last_commit() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_answer_to_an_unroutable_publish_waits_for_earlier_ones() {
     let (fake, _broker, mut peer) = subscribed(Version::V311).await;
     fake.hold();
@@ -69,7 +69,7 @@ async fn the_answer_to_an_unroutable_publish_waits_for_earlier_ones() {
     assert_eq!(answers, [ack(AckKind::PubAck, 1), ack(AckKind::PubAck, 2)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_publish_without_a_majority_gets_an_error_code_or_ends_the_connection() {
     for version in VERSIONS {
         let (fake, _broker, mut peer) = subscribed(version).await;
@@ -85,7 +85,7 @@ async fn a_publish_without_a_majority_gets_an_error_code_or_ends_the_connection(
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_subscriber_gets_pings_answered_while_a_retained_message_is_repaired_and_then_that_message() {
     let (fake, _broker, mut peer) = subscribed(Version::V311).await;
     peer.ask(&Packet::Publish(Publish { retain: true, topic: "kept".into(), ..message(Qos::AtLeastOnce, "m") })).await;
@@ -97,7 +97,7 @@ async fn a_subscriber_gets_pings_answered_while_a_retained_message_is_repaired_a
     assert!(matches!(&peer.take().await[..], [Packet::Publish(retained)] if retained.payload == "m"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_connect_waits_for_the_last_packets_of_a_client_that_has_left() {
     let (fake, broker, _) = subscribed(Version::V5).await;
     let config = Config::default();
@@ -116,7 +116,7 @@ async fn a_connect_waits_for_the_last_packets_of_a_client_that_has_left() {
     assert_eq!(next.take().await.last(), Some(&ack(AckKind::PubAck, 1)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_keep_alive_is_limited_only_where_connack_can_announce_it() {
     for (version, limit_s, keep_alive_s, announced_s, timeout_ms) in [
         (Version::V5, 60, 0, Some(60), Some(90_000)),
@@ -148,7 +148,7 @@ async fn the_keep_alive_is_limited_only_where_connack_can_announce_it() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_ping_passes_a_blocked_publish_and_an_acknowledgement_takes_it_along() {
     let (_fake, broker, mut peer) = subscribed(Version::V311).await;
     let answers = peer.ask(&Packet::Publish(message(Qos::ExactlyOnce, "m"))).await;
@@ -166,7 +166,7 @@ async fn a_ping_passes_a_blocked_publish_and_an_acknowledgement_takes_it_along()
     assert_eq!(peer.ask(&ack(AckKind::PubRec, id)).await, [ack(AckKind::PubRel, id), ack(AckKind::PubAck, 2)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn large_connects_share_a_budget_and_small_ones_need_none() {
     let (_fake, broker, _peer) = subscribed(Version::V311).await;
     let begin = || {
@@ -183,7 +183,7 @@ async fn large_connects_share_a_budget_and_small_ones_need_none() {
     assert!(!begin().is_closed());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refused_publish_leaves_nothing_in_the_session() {
     let (fake, broker, mut peer) = subscribed(Version::V311).await;
     let permissions = metadata::Permissions { configure: ".*".into(), write: "^mqtt".into(), read: ".*".into() };
@@ -201,7 +201,7 @@ async fn a_refused_publish_leaves_nothing_in_the_session() {
     assert_eq!(broker.groups().stored_bytes(state, None), before);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_bridge_gets_the_retain_flag_and_none_of_its_own_messages() {
     for (version, level_at) in [(Version::V31, 10), (Version::V311, 8)] {
         let (_fake, broker, mut other) = subscribed(version).await;
@@ -219,7 +219,7 @@ async fn a_bridge_gets_the_retain_flag_and_none_of_its_own_messages() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_session_that_was_stored_with_the_old_default_expiry_is_kept() {
     const DAY_S: u32 = 86_400;
     for (expiry_s_max, is_kept) in [(DAY_S, true), (DAY_S - 1, false)] {

@@ -10,7 +10,7 @@ use crate::{
     fake::Fake,
 };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn publishes_behind_a_declare_wait_for_it() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -21,7 +21,7 @@ async fn publishes_behind_a_declare_wait_for_it() {
     client.expect::<basic::GetOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn other_channels_do_not_wait() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -39,7 +39,7 @@ async fn other_channels_do_not_wait() {
     client.expect::<basic::QosOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_was_sent_before_a_close_is_done_although_it_waited() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -56,7 +56,7 @@ async fn what_was_sent_before_a_close_is_done_although_it_waited() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_counts_after_an_error() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -70,7 +70,7 @@ async fn nothing_counts_after_an_error() {
     assert_eq!(client.declare("q").await.message_count, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn too_much_behind_a_method_stops_the_reading() {
     let (fake, broker) = Fake::start_with(|config| config.backlog_bytes_max = 4000);
     let mut client = Client::connect(&broker).await;
@@ -86,7 +86,7 @@ async fn too_much_behind_a_method_stops_the_reading() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deliveries_keep_the_order_of_the_publishes() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -15,7 +15,7 @@ async fn with_messages(client: &mut Client, count: usize) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_parts_of_what_a_consumer_holds_come_in_order() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -30,7 +30,7 @@ async fn the_parts_of_what_a_consumer_holds_come_in_order() {
     assert!(client.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_cancelled_consumer_was_given_and_never_sent_is_for_others() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -45,7 +45,7 @@ async fn what_a_cancelled_consumer_was_given_and_never_sent_is_for_others() {
     assert_eq!(client.expect::<queue::DeclareOk>().await.message_count, 3, "it holds the two that it has");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_needs_no_ack_is_settled_when_it_was_sent() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -71,7 +71,7 @@ async fn what_needs_no_ack_is_settled_when_it_was_sent() {
     assert!(matches!(client.hear().await.method, Method::BasicGetEmpty(_)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_was_sent_without_ack_does_not_come_again_when_the_client_goes_at_once() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -36,7 +36,7 @@ fn is_declared(fake: &Fake, name: &str) -> bool {
     fake.read().queue(b"/", name.as_bytes()).is_some()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn declarations_that_are_sent_together_are_proposed_together() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -55,7 +55,7 @@ async fn declarations_that_are_sent_together_are_proposed_together() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn answers_keep_their_order_whatever_is_done_first() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -74,7 +74,7 @@ async fn answers_keep_their_order_whatever_is_done_first() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_binding_that_comes_before_its_queue_is_made_in_its_turn() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -89,7 +89,7 @@ async fn a_binding_that_comes_before_its_queue_is_made_in_its_turn() {
     assert_eq!(fake.read().bindings(b"/").count(), 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_no_declaration_waits_for_those_before_it() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -105,7 +105,7 @@ async fn what_is_no_declaration_waits_for_those_before_it() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_bound_and_what_is_unbound_are_not_under_way_together() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -129,7 +129,7 @@ async fn what_is_bound_and_what_is_unbound_are_not_under_way_together() {
     assert_eq!(fake.read().bindings(b"/").count(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_after_a_mistake_is_begun() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -147,7 +147,7 @@ async fn nothing_after_a_mistake_is_begun() {
     assert!(is_declared(&fake, "a") && !is_declared(&fake, "b"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn declaring_twice_in_different_ways_is_refused_in_the_order_of_the_client() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -162,7 +162,7 @@ async fn declaring_twice_in_different_ways_is_refused_in_the_order_of_the_client
     client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_client_that_gets_in_between_is_told_of_after_what_was_done() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -182,7 +182,7 @@ async fn another_client_that_gets_in_between_is_told_of_after_what_was_done() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_more_is_ahead_than_a_limit_has_room_for() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -205,7 +205,7 @@ async fn no_more_is_ahead_than_a_limit_has_room_for() {
     assert_eq!(fake.read().bindings(b"/").count(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_is_answered_when_other_nodes_have_heard_and_the_machine_is_made_meanwhile() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -222,7 +222,7 @@ async fn a_client_is_answered_when_other_nodes_have_heard_and_the_machine_is_mad
     client.expect::<queue::BindOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_is_bound_though_it_had_ended_when_it_was_declared() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -247,7 +247,7 @@ async fn a_queue_is_bound_though_it_had_ended_when_it_was_declared() {
     assert_eq!(fake.read().bindings(b"/").count(), 1, "the new queue is bound");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_comes_after_its_connection_goes_with_it() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -270,7 +270,7 @@ async fn a_queue_that_comes_after_its_connection_goes_with_it() {
     assert!(!is_declared(&fake, "a") && !is_declared(&fake, "b"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn very_many_queues_go_with_their_connection_in_many_small_changes() {
     for (count, changes) in [(20, 1), (1100, 2 * 512 + 1)] {
         let (fake, broker) = Fake::start();
@@ -289,7 +289,7 @@ async fn very_many_queues_go_with_their_connection_in_many_small_changes() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_there_already_is_proposed_to_nobody() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -313,7 +313,7 @@ async fn what_is_there_already_is_proposed_to_nobody() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_channel_and_a_node_have_a_bounded_number_under_way() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -337,7 +337,7 @@ async fn a_channel_and_a_node_have_a_bounded_number_under_way() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_channel_that_fails_leaves_room_for_others() {
     let (fake, broker) = Fake::start();
     for _ in 0..2 * AHEAD_MAX / OPERATIONS_MAX {
@@ -354,7 +354,7 @@ async fn a_channel_that_fails_leaves_room_for_others() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn large_arguments_are_not_gathered() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

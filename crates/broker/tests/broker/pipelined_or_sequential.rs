@@ -135,7 +135,7 @@ proptest! {
         asks in vec(ask(), 1..30),
         luck in vec(0_usize..1000, 1..50),
     ) {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         runtime.block_on(async {
             let expected = one_by_one(&asks).await;
             let found = all_at_once(&asks, &luck).await;

@@ -41,7 +41,7 @@ fn warnings(log: &Log) -> Vec<String> {
     log.lines().into_iter().filter(|line| line.starts_with("WARN")).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_leader_locator_of_a_policy_places_the_queues_that_it_matches() {
     let (fake, broker) = Fake::start();
     put_policy(&fake, "^spread", table("queue-leader-locator", FieldValue::LongStr("balanced".into())));
@@ -57,7 +57,7 @@ async fn the_leader_locator_of_a_policy_places_the_queues_that_it_matches() {
     assert_eq!(group_of(&fake, "spread-2"), emptier, "the policy wins");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replica_count_that_is_not_honoured_is_warned_about_but_not_for_each_queue() {
     for argument in ["x-quorum-initial-group-size", "x-quorum-target-group-size", "x-initial-cluster-size"] {
         let (log, _guard) = Log::start();
@@ -74,7 +74,7 @@ async fn a_replica_count_that_is_not_honoured_is_warned_about_but_not_for_each_q
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_argument_that_a_queue_in_memory_cannot_use_is_warned_about() {
     let (log, _guard) = Log::start();
     let (_fake, broker) = Fake::start();
@@ -89,7 +89,7 @@ async fn an_argument_that_a_queue_in_memory_cannot_use_is_warned_about() {
     assert!(line.contains(r#"queue="q" argument="x-consumer-disconnected-timeout""#), "{line}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn at_least_once_without_effect_is_warned_about_whether_it_is_declared_or_set_by_a_policy() {
     let (strategy, exchange) = (("dead-letter-strategy", "at-least-once"), ("dead-letter-exchange", "x"));
     let reject = ("overflow", "reject-publish");

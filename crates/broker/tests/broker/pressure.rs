@@ -17,7 +17,7 @@ fn add_to_transaction(client: &mut Client, mib: usize) {
     (0..16 * mib).for_each(|_| client.publish("", "q", &body));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_the_largest_holder_is_closed_and_only_when_memory_is_short() {
     let (_fake, broker) = Fake::start();
     let used = Arc::new(AtomicUsize::new(40 * MIB));

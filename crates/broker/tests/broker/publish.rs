@@ -20,7 +20,7 @@ fn bind(queue: &str, exchange: &str, key: &str) -> queue::Bind {
     queue::Bind { queue: short(queue), exchange: short(exchange), routing_key: short(key), ..queue::Bind::default() }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_comes_to_its_consumer_as_it_was_published() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -41,7 +41,7 @@ async fn a_message_comes_to_its_consumer_as_it_was_published() {
     assert_eq!(heard.body, "hello");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn publishes_of_one_batch_are_one_command_with_one_run_per_queue() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -57,7 +57,7 @@ async fn publishes_of_one_batch_are_one_command_with_one_run_per_queue() {
     assert_eq!((enqueue.runs.len(), enqueue.runs[0].count, enqueue.sizes.len()), (1, 3, 3));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_was_gathered_is_submitted_though_the_connection_gave_memory_back() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -68,7 +68,7 @@ async fn what_was_gathered_is_submitted_though_the_connection_gave_memory_back()
     assert_eq!(client.expect::<basic::Ack>().await.delivery_tag, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_for_several_queues_of_a_group_is_written_once() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -88,7 +88,7 @@ async fn a_message_for_several_queues_of_a_group_is_written_once() {
     assert_eq!(enqueue.runs.iter().map(|run| (run.first_slot, run.count)).collect::<Vec<_>>(), [(0, 2), (0, 2)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_of_one_batch_for_several_queues_go_each_to_its_own() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -104,7 +104,7 @@ async fn messages_of_one_batch_for_several_queues_go_each_to_its_own() {
     assert_eq!(client.declare("b").await.message_count, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_mandatory_message_without_queue_comes_back_before_its_confirm() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -118,7 +118,7 @@ async fn a_mandatory_message_without_queue_comes_back_before_its_confirm() {
     assert_eq!(client.expect::<basic::Ack>().await.delivery_tag, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_without_queue_is_dropped_and_confirmed() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -127,7 +127,7 @@ async fn a_message_without_queue_is_dropped_and_confirmed() {
     assert_eq!(client.expect::<basic::Ack>().await.delivery_tag, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_unknown_exchange_closes_the_channel() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -135,7 +135,7 @@ async fn an_unknown_exchange_closes_the_channel() {
     client.expect_channel_error(ReplyCode::NotFound, "no exchange 'x' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_internal_exchange_takes_no_messages_of_clients() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -146,7 +146,7 @@ async fn an_internal_exchange_takes_no_messages_of_clients() {
     client.expect_channel_error(ReplyCode::AccessRefused, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_users_name_in_user_id_is_refused() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -162,7 +162,7 @@ async fn another_users_name_in_user_id_is_refused() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_impersonator_may_publish_in_anybodys_name() {
     let (fake, broker) = Fake::start();
     let tags = vec![short("administrator"), short("impersonator")];
@@ -175,7 +175,7 @@ async fn an_impersonator_may_publish_in_anybodys_name() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_expiration_that_is_no_number_is_refused() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -186,7 +186,7 @@ async fn an_expiration_that_is_no_number_is_refused() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cached_route_follows_new_bindings() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -210,7 +210,7 @@ async fn a_cached_route_follows_new_bindings() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_headers_exchange_routes_each_message_by_its_own_headers() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -226,7 +226,7 @@ async fn a_headers_exchange_routes_each_message_by_its_own_headers() {
     assert_eq!(client.declare("q").await.message_count, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_alternate_exchange_takes_what_goes_nowhere_else() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

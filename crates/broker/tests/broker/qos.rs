@@ -23,7 +23,7 @@ async fn deliveries(client: &mut Client) -> usize {
     heard.iter().filter(|heard| matches!(heard.method, Method::BasicDeliver(_))).count()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_prefetch_holds_for_each_later_consumer() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -40,7 +40,7 @@ async fn the_prefetch_holds_for_each_later_consumer() {
     assert_eq!(deliveries(&mut client).await, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_global_prefetch_is_shared_by_all_consumers_of_the_channel() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -61,7 +61,7 @@ async fn a_global_prefetch_is_shared_by_all_consumers_of_the_channel() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_raised_global_prefetch_brings_more_to_consumers_that_are_there() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -75,7 +75,7 @@ async fn a_raised_global_prefetch_brings_more_to_consumers_that_are_there() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_lowered_global_prefetch_brings_no_more_until_the_client_holds_less() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -90,7 +90,7 @@ async fn a_lowered_global_prefetch_brings_no_more_until_the_client_holds_less() 
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_gives_a_consumer_no_more_than_the_global_prefetch_of_the_moment() {
     let (_fake, broker) = Fake::start();
     let mut busy = Client::connect(&broker).await;
@@ -107,7 +107,7 @@ async fn a_queue_gives_a_consumer_no_more_than_the_global_prefetch_of_the_moment
     assert_eq!(deliveries(&mut idle).await, 7);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_global_prefetch_holds_for_a_consumer_that_had_none() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -121,7 +121,7 @@ async fn a_global_prefetch_holds_for_a_consumer_that_had_none() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_needs_no_ack_waits_for_a_place_in_the_global_prefetch_and_takes_none() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -137,7 +137,7 @@ async fn what_needs_no_ack_waits_for_a_place_in_the_global_prefetch_and_takes_no
     assert_eq!(deliveries(&mut client).await, 6);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn replies_come_to_a_client_that_holds_as_much_as_it_may() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -158,7 +158,7 @@ async fn replies_come_to_a_client_that_holds_as_much_as_it_may() {
 }
 
 /// kombu takes us for a broker that follows the specification, since we are not RabbitMQ.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_prefetch_that_celery_raises_is_that_of_its_channel() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect_as(&broker, &[("product", "py-amqp")]).await;
@@ -180,7 +180,7 @@ async fn a_prefetch_that_celery_raises_is_that_of_its_channel() {
     assert_eq!(deliveries(&mut client).await, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_global_prefetch_keeps_back_returns_uncounted_when_the_channel_ends() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -199,7 +199,7 @@ async fn what_a_global_prefetch_keeps_back_returns_uncounted_when_the_channel_en
     assert_eq!(heard.properties.headers, None, "a delivery that the client never saw has not failed");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reply_without_an_ack_passes_the_limit_that_celery_has_changed() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect_as(&broker, &[("product", "py-amqp")]).await;

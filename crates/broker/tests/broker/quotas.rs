@@ -125,7 +125,7 @@ async fn reconnecting_gets_nothing_past_a_full_quota() {
     assert_eq!(Client::connect(&broker).await.declare("q").await.message_count, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_new_binding_beyond_the_quota_is_refused_and_a_deleted_one_makes_room() {
     let bind = |key| queue::Bind {
         queue: short("q"),

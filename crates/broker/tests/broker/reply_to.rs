@@ -40,7 +40,7 @@ async fn asker_and_server(broker: &std::sync::Arc<broker_core::Broker>) -> (Clie
     (asker, server)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reply_comes_to_the_channel_that_asked() {
     let (_fake, broker) = Fake::start();
     let (mut asker, mut server) = asker_and_server(&broker).await;
@@ -53,7 +53,7 @@ async fn a_reply_comes_to_the_channel_that_asked() {
     assert!(server.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reply_is_not_dropped_while_the_link_to_its_node_reconnects() {
     let (fake, broker) = Fake::start();
     let (mut asker, mut server) = asker_and_server(&broker).await;
@@ -64,7 +64,7 @@ async fn a_reply_is_not_dropped_while_the_link_to_its_node_reconnects() {
     assert_eq!(asker.expect_delivery().await.1, "answer");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reply_name_in_cc_and_bcc_is_resolved() {
     let (_fake, broker) = Fake::start();
     let (mut asker, mut server) = asker_and_server(&broker).await;
@@ -90,7 +90,7 @@ async fn a_reply_name_in_cc_and_bcc_is_resolved() {
     assert_eq!(server.declare("archive").await.message_count, 3);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reply_that_comes_too_late_counts_as_routed() {
     let (_fake, broker) = Fake::start();
     let (mut asker, mut server) = asker_and_server(&broker).await;
@@ -105,7 +105,7 @@ async fn a_reply_that_comes_too_late_counts_as_routed() {
     assert!(asker.heard_so_far().await.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reply_queue_goes_with_its_channel_and_leaves_nothing() {
     let (fake, broker) = Fake::start();
     let (mut asker, mut server) = asker_and_server(&broker).await;
@@ -125,7 +125,7 @@ async fn a_reply_queue_goes_with_its_channel_and_leaves_nothing() {
     server.expect_channel_error(ReplyCode::NotFound, &text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn asking_for_a_reply_takes_a_consumer_of_replies() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -134,7 +134,7 @@ async fn asking_for_a_reply_takes_a_consumer_of_replies() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, "fast reply consumer does not exist").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_of_replies_does_not_acknowledge_and_is_alone() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -147,7 +147,7 @@ async fn a_consumer_of_replies_does_not_acknowledge_and_is_alone() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, "reply consumer already set").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cancelled_consumer_of_replies_may_be_followed_by_another() {
     let (_fake, broker) = Fake::start();
     let (mut asker, mut server) = asker_and_server(&broker).await;
@@ -160,7 +160,7 @@ async fn a_cancelled_consumer_of_replies_may_be_followed_by_another() {
     assert_eq!(asker.expect_delivery().await.1, "answer");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_common_name_is_always_there_and_takes_no_messages() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -171,7 +171,7 @@ async fn the_common_name_is_always_there_and_takes_no_messages() {
     assert_eq!(client.expect::<basic::Return>().await.reply_code, 312);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reply_queue_cannot_be_bound() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

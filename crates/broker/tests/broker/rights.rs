@@ -168,7 +168,7 @@ async fn expect(rights: &[Right], missing: Option<Right>, line: &Line) {
     assert_eq!(refusal(&broker, "/", line).await, expected, "{} with {rights:?}", line.name);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_method_needs_its_rights_and_no_others() {
     for line in TABLE {
         expect(line.needs, None, line).await;
@@ -180,7 +180,7 @@ async fn each_method_needs_its_rights_and_no_others() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_permission_does_not_stand_for_another() {
     let all = || ".*".to_owned();
     for line in TABLE {
@@ -198,7 +198,7 @@ async fn one_permission_does_not_stand_for_another() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn all_permissions_in_one_vhost_change_nothing_in_another() {
     for line in TABLE {
         let (fake, broker) = site().await;
@@ -212,7 +212,7 @@ async fn all_permissions_in_one_vhost_change_nothing_in_another() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_that_the_server_names_needs_the_right_to_that_name() {
     for (configure, is_allowed) in [("^amq[.]gen-", true), ("^mine", false)] {
         let (fake, broker) = site().await;

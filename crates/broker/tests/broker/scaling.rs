@@ -19,7 +19,7 @@ use crate::{
 /// Asserts that what a client does with a new broker costs about ten times as much at ten times the size.
 #[track_caller]
 fn assert_linear(size: usize, work: impl AsyncFn(&mut Client, &Arc<Broker>, usize)) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
     Cost::assert_linear(size, |size| {
         let _in_runtime = runtime.enter();
         let (_fake, broker) = Fake::start();

@@ -22,7 +22,7 @@ fn may_read(fake: &Fake, read: &str) {
     fake.change(Command::SetPermissions(SetPermissions { user, vhost, permissions }));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn consumers_that_are_not_allowed_any_more_are_cancelled() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -42,7 +42,7 @@ async fn consumers_that_are_not_allowed_any_more_are_cancelled() {
     assert_eq!(client.heard_so_far().await, []);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_that_may_not_enter_the_vhost_any_more_is_told_so() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -12,7 +12,7 @@ use crate::{
     fake::Fake,
 };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn acks_of_one_batch_are_one_command() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -35,7 +35,7 @@ async fn acks_of_one_batch_are_one_command() {
     assert_eq!(ranges, [(1, 2), (4, 4)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn acks_may_wait_for_the_next_entry_but_a_requeue_or_a_commit_may_not() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -60,7 +60,7 @@ async fn acks_may_wait_for_the_next_entry_but_a_requeue_or_a_commit_may_not() {
     assert!(!fake.is_deferring());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn acks_may_overtake_messages_only_until_their_connection_publishes() {
     let (fake, broker) = Fake::start();
     let mut publisher = Client::connect(&broker).await;
@@ -77,7 +77,7 @@ async fn acks_may_overtake_messages_only_until_their_connection_publishes() {
     assert_eq!(fake.ack_order(), AckOrder::AfterMessages);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_unknown_delivery_tag_closes_the_channel() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -85,7 +85,7 @@ async fn an_unknown_delivery_tag_closes_the_channel() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, "unknown delivery tag 82").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_requeued_message_comes_again_and_says_so() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -98,7 +98,7 @@ async fn a_requeued_message_comes_again_and_says_so() {
     assert_eq!((again.delivery_tag, again.redelivered, body.as_str()), (2, true, "m"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reject_counts_as_a_failed_delivery_and_a_nack_does_not() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -118,7 +118,7 @@ async fn a_reject_counts_as_a_failed_delivery_and_a_nack_does_not() {
     assert_eq!(failed, [false, true]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_discarded_message_does_not_come_again() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -131,7 +131,7 @@ async fn a_discarded_message_does_not_come_again() {
     assert_eq!(client.declare("q").await.message_count, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn recover_brings_everything_again() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
@@ -148,7 +148,7 @@ async fn recover_brings_everything_again() {
     assert_eq!(again, ["m", "n"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_closed_channel_held_goes_back() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -30,7 +30,7 @@ async fn client(broker: &Arc<Broker>) -> Client {
     client
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_key_that_the_user_may_not_publish_is_refused() {
     let (fake, broker) = Fake::start();
     let mut client = client(&broker).await;
@@ -44,7 +44,7 @@ async fn a_key_that_the_user_may_not_publish_is_refused() {
     client.expect_channel_error(ReplyCode::AccessRefused, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_key_that_the_user_may_not_read_cannot_be_bound() {
     let (fake, broker) = Fake::start();
     permit(&fake, ".*", "^a");
@@ -58,7 +58,7 @@ async fn a_key_that_the_user_may_not_read_cannot_be_bound() {
     client.expect_channel_error(ReplyCode::AccessRefused, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_topic_permissions_all_keys_are_allowed_again() {
     let (fake, broker) = Fake::start();
     permit(&fake, "^$", "^$");

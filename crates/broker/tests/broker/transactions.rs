@@ -36,7 +36,7 @@ async fn depth(broker: &std::sync::Arc<broker_core::Broker>) -> u32 {
     Client::connect(broker).await.declare("q").await.message_count
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_published_comes_to_its_queue_at_the_commit() {
     let (fake, broker) = Fake::start();
     let mut client = transactional(&broker).await;
@@ -57,7 +57,7 @@ async fn what_is_published_comes_to_its_queue_at_the_commit() {
     assert_eq!(depth(&broker).await, 3);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_empty_commit_is_answered_at_once() {
     let (_fake, broker) = Fake::start();
     let mut client = transactional(&broker).await;
@@ -65,7 +65,7 @@ async fn an_empty_commit_is_answered_at_once() {
     client.expect::<tx::CommitOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_rolled_back_has_not_happened() {
     let (_fake, broker) = Fake::start();
     let mut client = transactional(&broker).await;
@@ -90,7 +90,7 @@ async fn what_is_rolled_back_has_not_happened() {
     assert_eq!(depth(&broker).await, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_acknowledged_is_done_at_the_commit() {
     let (_fake, broker) = Fake::start();
     let mut client = transactional(&broker).await;
@@ -108,7 +108,7 @@ async fn what_is_acknowledged_is_done_at_the_commit() {
     assert!(heard.contains(&"tx.commit-ok") && heard.contains(&"basic.deliver"), "{heard:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn returns_come_with_the_commit() {
     let (_fake, broker) = Fake::start();
     let mut client = transactional(&broker).await;
@@ -119,7 +119,7 @@ async fn returns_come_with_the_commit() {
     client.expect::<tx::CommitOk>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_that_a_group_gives_up_is_in_doubt() {
     let (fake, broker) = Fake::start();
     let mut client = transactional(&broker).await;
@@ -131,7 +131,7 @@ async fn a_commit_that_a_group_gives_up_is_in_doubt() {
     assert!(close.reply_code == 541 && close.reply_text.to_string().contains("whole or not at all"), "{close:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_of_which_a_queue_rejects_a_message_has_failed() {
     let (_fake, broker) = Fake::start();
     let mut client = transactional(&broker).await;
@@ -143,7 +143,7 @@ async fn a_commit_of_which_a_queue_rejects_a_message_has_failed() {
     assert_eq!(depth(&broker).await, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_transaction_is_bounded_in_bytes() {
     let (_fake, broker) = Fake::start_with(|config| config.transaction_bytes_max = 1000);
     let mut client = transactional(&broker).await;
@@ -156,7 +156,7 @@ async fn a_transaction_is_bounded_in_bytes() {
     client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_transaction_much_larger_than_what_may_be_in_flight_is_committed_in_parts() {
     let (fake, broker) = Fake::start_with(|config| config.in_flight_bytes_max = 1024 * 1024);
     let mut client = transactional(&broker).await;
@@ -185,7 +185,7 @@ async fn a_transaction_much_larger_than_what_may_be_in_flight_is_committed_in_pa
     assert_eq!(depth(&broker).await, count, "what was settled is done, too");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_settled_when_a_part_of_a_large_commit_has_failed() {
     let (_fake, broker) = Fake::start_with(|config| config.in_flight_bytes_max = 1024 * 1024);
     let mut client = transactional(&broker).await;

@@ -43,7 +43,7 @@ fn publish_costly(client: &mut Client, last: &str, body: &str) {
     client.work();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_client_goes_first_and_the_channel_keeps_its_order() {
     let (_fake, broker) = Fake::start();
     let mut client = costly_exchange(&broker).await;
@@ -54,7 +54,7 @@ async fn another_client_goes_first_and_the_channel_keeps_its_order() {
     assert_eq!(drain(&mut client, "q").await, ["other", "costly", "behind"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_channel_of_the_connection_goes_first() {
     let (_fake, broker) = Fake::start();
     let mut client = costly_exchange(&broker).await;
@@ -66,7 +66,7 @@ async fn another_channel_of_the_connection_goes_first() {
     client.expect::<basic::Ack>().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_no_queue_takes_is_returned_and_confirmed() {
     let (_fake, broker) = Fake::start();
     let mut client = costly_exchange(&broker).await;
@@ -76,7 +76,7 @@ async fn what_no_queue_takes_is_returned_and_confirmed() {
     assert_eq!(client.expect::<basic::Ack>().await.delivery_tag, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_and_a_close_wait_for_the_message() {
     let (_fake, broker) = Fake::start();
     let mut client = costly_exchange(&broker).await;
@@ -92,7 +92,7 @@ async fn a_commit_and_a_close_wait_for_the_message() {
     assert_eq!(drain(&mut client, "q").await, ["before the close", "before the commit"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_exchange_that_is_deleted_meanwhile_is_not_found() {
     let (_fake, broker) = Fake::start();
     let mut client = costly_exchange(&broker).await;
@@ -103,7 +103,7 @@ async fn an_exchange_that_is_deleted_meanwhile_is_not_found() {
     client.expect_channel_error(ReplyCode::NotFound, "no exchange 't' in vhost '/'").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dead_letters_of_another_queue_go_first_and_the_queue_keeps_its_order() {
     let (fake, broker) = Fake::start();
     let mut client = costly_exchange(&broker).await;
@@ -121,7 +121,7 @@ async fn dead_letters_of_another_queue_go_first_and_the_queue_keeps_its_order() 
     assert_eq!(bodies(&fake).into_iter().flat_map(|(_, numbers)| numbers).collect::<Vec<_>>(), [7, 1, 2, 3]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_history_is_routed_whole_and_in_order() {
     let (_fake, broker) = Fake::start();
     let mut client = costly_exchange(&broker).await;

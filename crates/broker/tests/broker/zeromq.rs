@@ -108,7 +108,7 @@ fn ping(number: u8) -> String {
     numbered("PING\0\0", number)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_request_is_answered_only_when_its_outcome_is_known() {
     let (fake, broker) = Fake::start();
     let mut dealer = Socket::open(&broker, 1, "DEALER", "queue=q").await;
@@ -123,7 +123,7 @@ async fn a_request_is_answered_only_when_its_outcome_is_known() {
     assert!(dealer.received().await[0].starts_with("3||ERROR NOT_CONFIRMED"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_pong_acknowledges_the_messages_before_its_ping_and_version_3_0_needs_none() {
     let (_fake, broker) = Fake::start();
     let mut push = Socket::open(&broker, 1, "PUSH", "queue=q").await;
@@ -136,7 +136,7 @@ async fn a_pong_acknowledges_the_messages_before_its_ping_and_version_3_0_needs_
     assert_eq!(Socket::open(&broker, 1, "PULL", "queue=q").await.received().await, NOTHING);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn subscriptions_are_counted_prefixes_in_both_versions() {
     for (minor, kind, add, cancel) in [(0, Kind::Last, "\x01", "\0"), (1, Kind::Command, "\x09SUBSCRIBE", "\x06CANCEL")]
     {
@@ -161,7 +161,7 @@ async fn subscriptions_are_counted_prefixes_in_both_versions() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_named_queue_keeps_its_backlog_for_prefixes_that_arrive_late() {
     let (_fake, broker) = Fake::start();
     let mut sub = Socket::open(&broker, 1, "SUB", "queue=q").await;
@@ -171,7 +171,7 @@ async fn a_named_queue_keeps_its_backlog_for_prefixes_that_arrive_late() {
     assert_eq!(sub.received().await, ["second|m", &ping(1)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_ttl_of_a_ping_runs_only_while_the_client_is_read() {
     let (_fake, broker) = Fake::start();
     let mut push = Socket::open(&broker, 1, "PUSH", "queue=q").await;
@@ -183,7 +183,7 @@ async fn the_ttl_of_a_ping_runs_only_while_the_client_is_read() {
     assert_eq!((push.time_out(), push.connection.is_closed()), (350, true));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_handshake_that_may_succeed_later_ends_slowly_and_without_an_error() {
     let (fake, broker) = Fake::start();
     for (user, is_down) in [("guest?exchange=missing", false), ("missing:guest", false), ("guest?queue=q", true)] {
@@ -194,7 +194,7 @@ async fn a_handshake_that_may_succeed_later_ends_slowly_and_without_an_error() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn invalid_input_ends_the_connection_with_its_reason() {
     type Act = fn(&mut Socket);
     let table: [(&str, Act, &str); 9] = [

@@ -260,9 +260,9 @@ mod tests {
         assert_eq!(sorted(&[LANE_MARK, 1], false).await, None, "connections are scarce");
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_listener_without_file_descriptors_rests_and_goes_on() {
-        let (asked, start) = (AtomicU32::new(0), Instant::now());
+        let (asked, start) = (AtomicU32::new(0), tokio::time::Instant::now());
         let accept = || async {
             match asked.fetch_add(1, Ordering::Relaxed) {
                 0..3 => Err(io::Error::other("too many open files")),
@@ -270,6 +270,6 @@ mod tests {
             }
         };
         assert_eq!(accepted(accept, &mut Seldom::default()).await, 3);
-        assert!(start.elapsed() >= 3 * PAUSE);
+        assert_eq!(start.elapsed(), 3 * PAUSE);
     }
 }

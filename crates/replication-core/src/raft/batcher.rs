@@ -331,16 +331,16 @@ mod tests {
         Submission::new(Bytes::from_static(text.as_bytes()), Blob::default())
     }
 
-    #[test]
-    fn chunks_are_dropped_while_the_node_does_not_lead() {
+    #[tokio::test(start_paused = true)]
+    async fn chunks_are_dropped_while_the_node_does_not_lead() {
         let batcher = Batcher::default();
         batcher.push(chunk("a"));
         batcher.lead(1, Timestamp(0));
         assert!(batcher.next(|| Timestamp(0)).is_none());
     }
 
-    #[test]
-    fn what_arrives_while_proposals_are_in_flight_becomes_one_entry() {
+    #[tokio::test(start_paused = true)]
+    async fn what_arrives_while_proposals_are_in_flight_becomes_one_entry() {
         let batcher = Batcher::default();
         batcher.lead(1, Timestamp(0));
         for _ in 0..SMALL_IN_FLIGHT_MAX {
@@ -357,8 +357,8 @@ mod tests {
         assert_eq!(chunks, [Bytes::from_static(b"a"), Bytes::from_static(b"b")]);
     }
 
-    #[test]
-    fn the_size_of_entries_decides_how_many_are_in_flight() {
+    #[tokio::test(start_paused = true)]
+    async fn the_size_of_entries_decides_how_many_are_in_flight() {
         let in_flight = |bytes: usize| {
             let batcher = Batcher::default();
             batcher.lead(1, Timestamp(0));
@@ -373,8 +373,8 @@ mod tests {
         assert_eq!(sizes.map(in_flight), [SMALL_IN_FLIGHT_MAX, IN_FLIGHT_MAX, 2, 1]);
     }
 
-    #[test]
-    fn an_entry_closes_at_the_cost_of_its_chunks_however_small_they_are() {
+    #[tokio::test(start_paused = true)]
+    async fn an_entry_closes_at_the_cost_of_its_chunks_however_small_they_are() {
         let batcher = Batcher::default();
         batcher.lead(1, Timestamp(0));
         for quarters in [2, 2, 1, 9, 0] {
@@ -385,8 +385,8 @@ mod tests {
         assert_eq!(chunks.collect::<Vec<_>>(), [2, 1, 1, 1]);
     }
 
-    #[test]
-    fn more_small_entries_are_in_flight_when_the_round_trip_exceeds_a_sync() {
+    #[tokio::test(start_paused = true)]
+    async fn more_small_entries_are_in_flight_when_the_round_trip_exceeds_a_sync() {
         let in_flight = |(round_trip_us, sync_us)| {
             let batcher = Batcher::default();
             batcher.lead(1, Timestamp(0));
@@ -400,8 +400,8 @@ mod tests {
         assert_eq!([(300, 50), (2000, 5000), (2000, 200), (60_000, 1000)].map(in_flight), [2, 2, 4, IN_FLIGHT_MAX]);
     }
 
-    #[test]
-    fn delayed_messages_form_small_entries_of_which_many_are_in_flight() {
+    #[tokio::test(start_paused = true)]
+    async fn delayed_messages_form_small_entries_of_which_many_are_in_flight() {
         let batcher = Batcher::default();
         batcher.lead(1, Timestamp(0));
         let quarter = Submission::new(vec![0; Command::DELAYED_BATCH_BYTES / 4].into(), Blob::default());
@@ -413,8 +413,8 @@ mod tests {
         assert_eq!(chunks, [4; DELAYED_IN_FLIGHT_MAX]);
     }
 
-    #[test]
-    fn a_head_that_is_cut_short_is_an_error() {
+    #[tokio::test(start_paused = true)]
+    async fn a_head_that_is_cut_short_is_an_error() {
         let batch = assemble(&[chunk("abc")], Timestamp(7));
         for cut in 0..batch.head.len() {
             if cut == 9 {

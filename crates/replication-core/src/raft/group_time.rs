@@ -71,12 +71,10 @@ mod tests {
         assert_eq!(time, [60_000, 60_000, 60_500, 120_000, 120_009], "nothing is lost by looking often");
     }
 
-    #[test]
-    fn a_leader_goes_on_from_where_the_group_is() {
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_goes_on_from_where_the_group_is() {
         let time = GroupTime::default();
         time.start(NOON.plus_ms(2000));
-        let readings = read(&time, &[(1000, 0), (5000, 5000)]);
-        assert!((2500..2600).contains(&readings[0]), "{readings:?}");
-        assert_eq!(readings[1], 5000);
+        assert_eq!(read(&time, &[(1000, 0), (5000, 5000)]), [2500, 5000]);
     }
 }

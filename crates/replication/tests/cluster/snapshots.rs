@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use replication::{AlarmKind, Checkpoints, ChunkReplies};
+use replication::{AlarmKind, Checkpoints, ChunkReplies, Replication};
 use types::GroupId;
 
 use crate::{
@@ -138,14 +138,11 @@ fn a_leader_that_is_killed_while_it_sends_a_snapshot_is_replaced_by_one_that_sen
     behind.cluster.revive(away, TIMERS);
     behind.cluster.settle();
     behind.publish(5);
-    let leader = behind.cluster.leader(GROUP);
-    assert_ne!(leader, away);
-    if leader == behind.publishing {
-        // The publisher's node led: then the other one goes on publishing.
-        behind.cluster.gate(away).set_full(false);
-        behind.caught_up();
-        return;
-    }
+    let (cluster, leader) = (&behind.cluster, 3 - away - behind.publishing);
+    until("the node without the publisher leads", || {
+        let transfer = |replication| Replication::transfer_leader(replication, GROUP, cluster.name(leader));
+        cluster.leader(GROUP) == leader || cluster.node(leader).order(transfer).is_ok()
+    });
     behind.cluster.kill(leader);
     behind.cluster.gate(away).set_full(false);
     behind.publish(20);

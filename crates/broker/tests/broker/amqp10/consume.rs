@@ -17,7 +17,7 @@ fn with_view(view: &str) -> Attach {
     Attach { role: Role::Receiver, source: Some(source("/queues/q")), properties, ..Attach::default() }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_a_failed_delivery_and_a_lost_connection_count() {
     let (_fake, broker, mut client, mut peer) = start().await;
     client.publish("", "q", "m");
@@ -40,7 +40,7 @@ async fn only_a_failed_delivery_and_a_lost_connection_count() {
     assert_eq!(seen, [(true, 0), (false, 0), (false, 1), (false, 1), (false, 2)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn annotations_stay_with_a_message_of_either_format_and_show_in_its_sender() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "old");
@@ -59,7 +59,7 @@ async fn annotations_stay_with_a_message_of_either_format_and_show_in_its_sender
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_is_returned_with_a_time_waits_and_another_value_is_refused() {
     for (time, is_time) in [(Value::Timestamp(i64::MAX), true), (Value::String(b"soon"), false)] {
         let (_fake, _broker, mut client, mut peer) = start().await;
@@ -74,7 +74,7 @@ async fn a_message_that_is_returned_with_a_time_waits_and_another_value_is_refus
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_reserved_annotation_ends_the_link_and_keeps_the_message() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "m");
@@ -88,7 +88,7 @@ async fn a_reserved_annotation_ends_the_link_and_keeps_the_message() {
     assert_eq!(ready(&mut client).await, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn in_the_mode_second_the_server_settles_when_the_queue_has() {
     let (fake, _broker, mut client, mut peer) = start().await;
     ["0", "1"].into_iter().for_each(|body| client.publish("", "q", body));
@@ -106,7 +106,7 @@ async fn in_the_mode_second_the_server_settles_when_the_queue_has() {
     assert_eq!(ready(&mut client).await, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_view_replaces_forged_senders_and_leaves_the_bare_message_alone() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let bare =
@@ -128,7 +128,7 @@ async fn a_view_replaces_forged_senders_and_leaves_the_bare_message_alone() {
     assert!(message.annotation("x-sender-signature").is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_browser_reads_all_pages_and_leaves_the_queue_alone() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let sender = peer.sender(target("/queues/q")).await;
@@ -145,7 +145,7 @@ async fn a_browser_reads_all_pages_and_leaves_the_queue_alone() {
     assert_eq!(ready(&mut client).await, 150);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_queue_keeps_the_messages_that_a_selector_skips() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let sender = peer.sender(target("/queues/q")).await;
@@ -157,7 +157,7 @@ async fn a_queue_keeps_the_messages_that_a_selector_skips() {
     assert_eq!(ready(&mut client).await, 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_filter_that_cannot_be_applied_refuses_the_link() {
     let (_fake, _broker, _client, mut peer) = start().await;
     for (filter, condition) in [
@@ -171,7 +171,7 @@ async fn a_filter_that_cannot_be_applied_refuses_the_link() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_is_too_large_for_a_link_stays_in_its_queue() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     ["0", "1"].into_iter().for_each(|body| client.publish("", "q", body));
@@ -184,7 +184,7 @@ async fn a_message_that_is_too_large_for_a_link_stays_in_its_queue() {
     assert_eq!(peer.receive(other, 2).await.iter().map(|it| it.acquisition().1).collect::<Vec<_>>(), [0, 0]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fault_of_the_cluster_closes_the_connection_of_a_consumer() {
     let (fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "m");

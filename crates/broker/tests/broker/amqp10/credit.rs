@@ -16,7 +16,7 @@ fn credit_left(peer: &Peer, link: u32) -> Option<u32> {
     peer.link(link).flow.as_ref()?.link_credit
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_holds_no_more_than_its_credit() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     fill(&mut client, 5);
@@ -25,7 +25,7 @@ async fn a_consumer_holds_no_more_than_its_credit() {
     assert_eq!(peer.bodies(other, 10).await, ["2", "3", "4"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn lowered_credit_returns_messages_uncounted_and_the_consumer_goes_on() {
     for lose_answers in [Fake::release, Fake::release_without_answers, Fake::release_by_another_leader] {
         let (fake, _broker, mut client, mut peer) = start().await;
@@ -44,7 +44,7 @@ async fn lowered_credit_returns_messages_uncounted_and_the_consumer_goes_on() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_drain_is_answered_after_all_that_is_there() {
     for lose_answers in [Fake::release, Fake::release_by_another_leader] {
         let (fake, _broker, mut client, mut peer) = start().await;
@@ -63,7 +63,7 @@ async fn a_drain_is_answered_after_all_that_is_there() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_echo_reports_the_messages_that_wait() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     fill(&mut client, 3);
@@ -99,7 +99,7 @@ async fn the_reserve_of_a_link_returns_unmarked_at_a_pause_or_a_detach() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_settled_link_loses_no_message_that_it_was_not_sent() {
     let (fake, _broker, _client, mut peer) = start().await;
     let pair = peer.management().await;
@@ -121,7 +121,7 @@ async fn a_settled_link_loses_no_message_that_it_was_not_sent() {
     assert_eq!(peer.bodies(other, 5).await, ["1", "2"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stream_is_drained_at_its_end() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let arguments =

@@ -5,7 +5,7 @@ use bytes::BytesMut;
 
 use super::start;
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refused_request_has_a_status_and_the_links_go_on() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let pair = peer.management().await;
@@ -29,7 +29,7 @@ async fn a_refused_request_has_a_status_and_the_links_go_on() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_binding_with_arguments_is_deleted_by_its_location() {
     let (_fake, broker, _client, mut peer) = start().await;
     let (pair, mut encoded) = (peer.management().await, BytesMut::new());

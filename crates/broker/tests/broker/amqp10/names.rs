@@ -5,7 +5,7 @@ use protocol_amqp10::{Config, DeliveryLimit};
 
 use super::{Peer, addressed, data, source, start, target};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn prefixes_and_qualified_names_reach_their_topics_and_queues() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     client.declare("topic://old").await;
@@ -24,7 +24,7 @@ async fn prefixes_and_qualified_names_reach_their_topics_and_queues() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_anonymous_sender_reaches_a_topic_that_has_subscribers_and_no_queue() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let sender = peer.sender(Target::default()).await;
@@ -37,7 +37,7 @@ async fn an_anonymous_sender_reaches_a_topic_that_has_subscribers_and_no_queue()
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_declared_queue_moves_a_message_beyond_the_configured_limit_to_its_dead_letter_queue() {
     let (_fake, broker, _client, _) = start().await;
     let delivery_limit = Some(DeliveryLimit { redeliveries_max: 2, dead_letter_queue: "{queue}.dlq".to_owned() });
@@ -55,7 +55,7 @@ async fn a_declared_queue_moves_a_message_beyond_the_configured_limit_to_its_dea
     assert!(broker.read_metadata().queue(b"/", b"work.dlq.dlq").is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn two_qualified_names_never_share_a_queue() {
     for has_short_queue in [false, true] {
         let (_fake, broker, mut client, mut peer) = start().await;
@@ -74,7 +74,7 @@ async fn two_qualified_names_never_share_a_queue() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_consumer_binds_the_queue_that_a_sender_has_declared() {
     let (_fake, _broker, _client, mut peer) = start().await;
     peer.sender(target("news::audit")).await;
@@ -83,7 +83,7 @@ async fn a_consumer_binds_the_queue_that_a_sender_has_declared() {
     assert_eq!(peer.bodies(receiver, 5).await, ["m"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_user_with_rights_to_a_prefix_gets_a_queue_with_the_whole_name() {
     let (fake, broker, mut client, _) = start().await;
     client.declare("orders").await;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::{Peer, addressed, data, source, start, symbols, target, with_properties};
 use crate::{client::Client, fake::Fake, history::bind, log::Log};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_is_accepted_only_when_its_group_has_answered() {
     let (fake, _broker, _client, mut peer) = start().await;
     let link = peer.sender(target("/queues/q")).await;
@@ -23,7 +23,7 @@ async fn a_message_is_accepted_only_when_its_group_has_answered() {
     assert!(peer.link(link).detach.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_of_unknown_fate_is_rejected() {
     let (fake, _broker, _client, mut peer) = start().await;
     let link = peer.sender(target("/queues/q")).await;
@@ -34,7 +34,7 @@ async fn a_message_of_unknown_fate_is_rejected() {
     assert_eq!(peer.outcome(id), "amqp:resource-limit-exceeded");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_unroutable_message_is_released_but_a_topic_accepts_it() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let exchange = peer.sender(target("/exchanges/amq.topic/news")).await;
@@ -43,7 +43,7 @@ async fn an_unroutable_message_is_released_but_a_topic_accepts_it() {
     assert_eq!(peer.publish(topic, data("m")).await, "accepted");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_bad_message_costs_neither_its_link_nor_the_messages_behind_it() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let link = peer.sender(Target::default()).await;
@@ -68,7 +68,7 @@ async fn a_bad_message_costs_neither_its_link_nor_the_messages_behind_it() {
     assert_eq!(peer.condition(link), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn targets_that_cannot_be_used_cost_only_their_link() {
     let (_fake, _broker, _client, mut peer) = start().await;
     for (address, condition) in [
@@ -83,7 +83,7 @@ async fn targets_that_cannot_be_used_cost_only_their_link() {
     assert_eq!(peer.error, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_bare_name_declares_a_durable_queue() {
     let (_fake, broker, _client, mut peer) = start().await;
     let link = peer.sender(target("orders")).await;
@@ -91,7 +91,7 @@ async fn a_bare_name_declares_a_durable_queue() {
     assert!(broker.read_metadata().queue(b"/", b"orders").unwrap().durable);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_link_ends_when_a_message_finds_its_queue_deleted() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let (link, pair) = (peer.sender(target("/queues/q")).await, peer.management().await);
@@ -100,7 +100,7 @@ async fn a_link_ends_when_a_message_finds_its_queue_deleted() {
     assert_eq!(peer.condition(link).unwrap(), "amqp:resource-deleted");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_alarm_withholds_credit_while_consumers_and_management_go_on() {
     let (_fake, broker, mut client, mut peer) = start().await;
     client.publish("", "q", "m");
@@ -116,7 +116,7 @@ async fn an_alarm_withholds_credit_while_consumers_and_management_go_on() {
     assert_eq!(peer.publish(link, data("m")).await, "accepted");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dynamic_target_is_a_queue_that_ends_with_its_link() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let link = peer.sender(Target { dynamic: true, ..Target::default() }).await;
@@ -129,7 +129,7 @@ async fn a_dynamic_target_is_a_queue_that_ends_with_its_link() {
     assert_eq!(peer.condition(receiver).unwrap(), "amqp:resource-deleted");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_source_without_the_outcome_rejected_is_detached_instead() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let source = Some(Source { outcomes: symbols(&["amqp:accepted:list"]), ..Source::default() });
@@ -139,7 +139,7 @@ async fn a_source_without_the_outcome_rejected_is_detached_instead() {
     assert_eq!(peer.condition(link).unwrap(), "amqp:not-found");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_temporary_topic_takes_any_publisher_and_its_owner_as_subscriber_until_its_link_ends() {
     let (_fake, broker, _client, mut peer) = start().await;
     let capabilities = symbols(&["temporary-topic"]);
@@ -166,7 +166,7 @@ async fn a_temporary_topic_takes_any_publisher_and_its_owner_as_subscriber_until
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn credit_that_is_left_under_an_alarm_buys_16_mib_and_the_socket_is_still_read() {
     let (_fake, broker, _client, mut peer) = start().await;
     let link = peer.sender(target("/queues/q")).await;
@@ -183,7 +183,7 @@ async fn credit_that_is_left_under_an_alarm_buys_16_mib_and_the_socket_is_still_
     assert!(peer.server.wants_input());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_routing_error_of_the_anonymous_terminus_names_its_delivery() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let cases = [("none", "amqp:not-found"), ("/exchanges/none", "amqp:not-found"), ("/", "amqp:precondition-failed")];
@@ -199,7 +199,7 @@ async fn a_routing_error_of_the_anonymous_terminus_names_its_delivery() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dynamic_node_is_answered_with_its_actual_properties() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let policy = |code: &'static [u8]| Map::of_symbols([("lifetime-policy", Value::read(&mut &*code).unwrap())]);
@@ -215,7 +215,7 @@ async fn a_dynamic_node_is_answered_with_its_actual_properties() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn routing_keys_that_do_not_fit_the_memory_are_refused() {
     let (_fake, broker, _client, mut peer) = start().await;
     broker.watch_memory(|| Some(broker_core::MemoryUse { used: 97 << 20, limit: 100 << 20 }));
@@ -269,7 +269,7 @@ async fn links_that_wait_for_room_when_their_connection_closes_lose_no_message()
     assert_eq!(client.declare("c").await.message_count, 20);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_that_wait_for_room_when_their_task_ends_are_logged() {
     let (fake, _client, mut peer, links) = links_with_little_room().await;
     fake.hold();

@@ -24,7 +24,7 @@ async fn publish(peer: &mut Peer, numbers: std::ops::Range<i32>) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn skipped_messages_use_no_credit_and_do_not_end_a_drain() {
     let (_fake, broker, _client, mut peer) = start().await;
     let link = peer.receiver(Source { filter: selector("n > 2"), ..topic() }).await;
@@ -36,7 +36,7 @@ async fn skipped_messages_use_no_credit_and_do_not_end_a_drain() {
     assert_eq!(broker.read_metadata().bindings(b"/").count(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_local_skips_the_messages_of_the_own_connection() {
     let (_fake, broker, _client, mut peer) = start().await;
     let no_local = filter("apache.org:no-local-filter:list", Value::String(b""));
@@ -46,7 +46,7 @@ async fn no_local_skips_the_messages_of_the_own_connection() {
     assert_eq!(peer.bodies(link, 5).await, ["1"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_durable_subscription_lasts_until_it_is_closed_or_changed() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let link = peer.named_receiver("s", durable("n > 0")).await;
@@ -66,7 +66,7 @@ async fn a_durable_subscription_lasts_until_it_is_closed_or_changed() {
     assert_eq!(peer.condition(gone).unwrap(), "amqp:not-found");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_consumers_of_a_shared_subscription_take_turns() {
     let (_fake, broker, _client, mut peer) = start().await;
     let shared = Source { capabilities: symbols(&["topic", "shared", "global"]), ..topic() };
@@ -81,7 +81,7 @@ async fn the_consumers_of_a_shared_subscription_take_turns() {
     assert_eq!(broker.read_metadata().bindings(b"/").count(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refused_subscription_leaves_no_queue() {
     let (_fake, broker, _client, mut peer) = start().await;
     let link = peer.named_receiver("s", Source { address: Some("/exchanges/none/k".to_owned()), ..durable("") }).await;
@@ -89,7 +89,7 @@ async fn a_refused_subscription_leaves_no_queue() {
     assert!(broker.read_metadata().queue(b"/", b"subscription.container.s").is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_durable_subscriber_does_not_contest_its_own_connection() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let first = peer.named_receiver("s", durable("n >= 0")).await;
@@ -97,7 +97,7 @@ async fn a_durable_subscriber_does_not_contest_its_own_connection() {
     assert_eq!((peer.condition(first), peer.condition(second).unwrap().as_str()), (None, "amqp:resource-locked"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_a_subscriber_that_does_not_answer_loses_its_subscription() {
     for (answers, seconds, of_first, of_second) in
         [(true, 12, None, Some("amqp:resource-locked")), (false, 11, Some("amqp:link:stolen"), None)]
@@ -123,7 +123,7 @@ async fn only_a_subscriber_that_does_not_answer_loses_its_subscription() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_declined_message_stays_only_where_another_link_can_get_it() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let declined = amqp10_codec::Modified { undeliverable_here: true, ..Default::default() };

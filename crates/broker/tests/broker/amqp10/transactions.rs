@@ -26,7 +26,7 @@ fn within(txn_id: &Bytes, outcome: Option<Outcome>) -> DeliveryState {
     TransactionalState { txn_id: txn_id.clone(), outcome }.into()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_reach_their_queue_only_with_a_commit() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(target("/queues/q")).await);
@@ -40,7 +40,7 @@ async fn messages_reach_their_queue_only_with_a_commit() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_rollback_redelivers_and_a_commit_settles_also_after_the_link_has_ended() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "m");
@@ -58,7 +58,7 @@ async fn a_rollback_redelivers_and_a_commit_settles_also_after_the_link_has_ende
     assert_eq!(ready(&mut client).await, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_that_cannot_be_published_rolls_all_back() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
@@ -73,7 +73,7 @@ async fn a_message_that_cannot_be_published_rolls_all_back() {
     assert_eq!(ready(&mut client).await, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_without_an_answer_closes_the_connection() {
     let (fake, _broker, mut client, mut peer) = start().await;
     let (coordinator, sender) = (peer.sender(Coordinator::default()).await, peer.sender(target("/queues/q")).await);
@@ -87,7 +87,7 @@ async fn a_commit_without_an_answer_closes_the_connection() {
     assert_eq!(ready(&mut client).await, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_end_of_a_coordinator_rolls_back() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(target("/queues/q")).await);
@@ -98,7 +98,7 @@ async fn the_end_of_a_coordinator_rolls_back() {
     assert_eq!((peer.condition(link).unwrap().as_str(), ready(&mut client).await), ("amqp:transaction:unknown-id", 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn acquiring_messages_in_a_transaction_is_refused() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "m");
@@ -109,7 +109,7 @@ async fn acquiring_messages_in_a_transaction_is_refused() {
     assert_eq!(peer.condition(link).unwrap(), "amqp:not-implemented");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_anonymous_producer_of_jms_declares_its_queue_in_and_outside_a_transaction() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
@@ -130,7 +130,7 @@ async fn an_anonymous_producer_of_jms_declares_its_queue_in_and_outside_a_transa
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_transactions_of_one_coordinator_end_independently() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
@@ -144,7 +144,7 @@ async fn the_transactions_of_one_coordinator_end_independently() {
     assert_eq!(ready(&mut client).await, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_is_whole_although_its_connection_ends_before_the_answer() {
     let (fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "input");
@@ -160,7 +160,7 @@ async fn a_commit_is_whole_although_its_connection_ends_before_the_answer() {
     assert_eq!((ready(&mut client).await, client.declare("out").await.message_count), (0, 1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_outcome_for_a_delivery_that_has_ended_with_its_link_rolls_all_back() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     client.publish("", "q", "input");
@@ -171,7 +171,7 @@ async fn an_outcome_for_a_delivery_that_has_ended_with_its_link_rolls_all_back()
     assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "amqp:transaction:rollback");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_transfer_that_ends_its_link_rolls_all_back() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);

@@ -97,7 +97,7 @@ async fn a_waiting_connect_survives_a_move_of_the_state_queue() {
     assert!(matches!(new.take().await[..], [Packet::Disconnect { .. }]));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn filters_beyond_a_quota_take_no_commits() {
     for (tenant, suffix) in crate::quotas::SCOPES {
         let (fake, broker) = Fake::start();
@@ -112,7 +112,7 @@ async fn filters_beyond_a_quota_take_no_commits() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn five_hundred_filters_take_two_commits_and_each_gets_its_own_result() {
     let (fake, broker) = Fake::start();
     let mut peer = connect(&broker, named("c")).await;
@@ -137,7 +137,7 @@ async fn five_hundred_filters_take_two_commits_and_each_gets_its_own_result() {
     assert_eq!(broker.read_metadata().bindings(b"/").count(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_resumed_session_follows_the_present_settings() {
     let (_fake, broker) = Fake::start();
     for (session_expiry_s_max, most, expires_ms) in [(8, 5, Some(8000)), (60, 9, Some(60_000)), (u32::MAX, 0, None)] {
@@ -151,7 +151,7 @@ async fn a_resumed_session_follows_the_present_settings() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_offline_session_keeps_its_newest_messages_above_qos_0() {
     for (subscribed, expected) in [(Qos::AtLeastOnce, &["2", "3"][..]), (Qos::AtMostOnce, &[])] {
         let (_fake, broker) = Fake::start();
@@ -169,7 +169,7 @@ async fn an_offline_session_keeps_its_newest_messages_above_qos_0() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_shared_subscription_ends_with_its_last_session() {
     let (_fake, broker) = Fake::start();
     for id in ["a", "b", "c"] {

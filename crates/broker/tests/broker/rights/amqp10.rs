@@ -131,7 +131,7 @@ async fn commits(peer: &mut Peer, to: &str) -> bool {
     peer.publish(coordinator, commit.to_message()).await == "accepted"
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_act_needs_all_its_rights_and_no_others() {
     for &(act, needs) in TABLE {
         assert!(is_allowed(act, needs).await, "{act:?} needs more");

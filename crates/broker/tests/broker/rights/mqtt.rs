@@ -93,7 +93,7 @@ fn reason_of(packet: &Packet) -> Reason {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_act_needs_all_its_rights_and_no_others() {
     for &(act, needs) in TABLE {
         assert_eq!(refusal(act, needs).await, None, "{act:?}");

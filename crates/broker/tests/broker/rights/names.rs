@@ -49,7 +49,7 @@ proptest! {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn over_amqp_a_dotted_name_is_literal_unless_that_is_another_users_topic() {
     let (fake, broker) = start().await;
     permit_topics(&fake, "app", r"^d\.{username}\.");
@@ -72,7 +72,7 @@ async fn over_amqp_a_dotted_name_is_literal_unless_that_is_another_users_topic()
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dotted_names_consumer_ends_when_its_keys_become_another_users() {
     let (fake, broker) = start().await;
     for name in ["pump.7", "pump"] {

@@ -169,7 +169,7 @@ pub(super) async fn deliveries(client: &mut Client) -> usize {
         .count()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_subscription_delivers_only_while_its_topic_is_permitted() {
     for &way in WAYS {
         let (fake, broker) = start().await;
@@ -198,7 +198,7 @@ async fn a_subscription_delivers_only_while_its_topic_is_permitted() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_subscription_ends_with_the_right_to_read_its_queue() {
     for &way in WAYS {
         let (fake, broker) = start().await;
@@ -210,7 +210,7 @@ async fn a_subscription_ends_with_the_right_to_read_its_queue() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_users_binding_is_a_grant_on_a_plain_queue_but_not_on_a_subscription() {
     for (queue, count) in
         [("plain", 1), ("mqtt-share-g/a/b", 0), ("stomp-subscription-1", 0), ("mqtt-subscription-cqos1", 0)]
@@ -232,7 +232,7 @@ async fn another_users_binding_is_a_grant_on_a_plain_queue_but_not_on_a_subscrip
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_forged_definition_does_not_open_a_stomp_subscription() {
     let (fake, broker) = start().await;
     permit_topics(&fake, "app", "^$");
@@ -249,7 +249,7 @@ async fn a_forged_definition_does_not_open_a_stomp_subscription() {
     assert!(matches!(squatter.hear().await.method, Method::ChannelClose(close) if close.reply_code == 403));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_subscription_gets_a_dead_letter_exchange_only_from_a_user_with_its_topic() {
     let (_fake, broker) = start().await;
     let text = |(name, value): (&str, &'static str)| (short(name), FieldValue::LongStr(value.into()));
@@ -295,7 +295,7 @@ async fn many_bindings_are_checked_in_slices_and_again_only_after_a_change() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn events_are_read_only_while_the_user_has_the_tag_monitoring() {
     let (fake, broker) = start().await;
     let tag = |tags: &[&str]| {

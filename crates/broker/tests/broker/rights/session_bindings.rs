@@ -62,7 +62,7 @@ async fn received(broker: &Arc<Broker>, peer: &mut Peer, exchange: &str, keys: &
     publishes(&peer.take().await)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_grant_outlasts_the_end_of_a_withdrawn_subscription() {
     for creator in [Creator::TOKEN, client_of("guest")] {
         let (fake, broker) = start().await;
@@ -77,7 +77,7 @@ async fn a_grant_outlasts_the_end_of_a_withdrawn_subscription() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn removing_a_withdrawn_binding_does_not_release_its_messages() {
     let (fake, broker) = start().await;
     subscriber(&broker, "a/#").await.hang_up().await;
@@ -96,7 +96,7 @@ async fn removing_a_withdrawn_binding_does_not_release_its_messages() {
     assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_users_own_binding_to_another_exchange_needs_its_topic() {
     for (creator, count) in [(Some(client_of("app")), 0), (Some(client_of("guest")), 1), (None, 1)] {
         let (fake, broker) = start().await;
@@ -117,7 +117,7 @@ async fn a_users_own_binding_to_another_exchange_needs_its_topic() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_arrive_by_cc_by_name_and_through_other_exchanges() {
     let (fake, broker) = start().await;
     let mut peer = subscriber(&broker, "a/#").await;
@@ -137,7 +137,7 @@ async fn messages_arrive_by_cc_by_name_and_through_other_exchanges() {
     assert_eq!(received(&broker, &mut peer, "amq.topic", &["b.c", "a.b"]).await, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_subscriptions_of_a_sessions_earlier_user_are_no_grants() {
     for (creator, count) in [(client_of("former"), 0), (Creator::TOKEN, 1)] {
         let (fake, broker) = start().await;

@@ -58,7 +58,7 @@ fn will(delay_s: u32) -> Option<Will> {
     Some(Will { topic: "a/b".into(), properties, ..Will::default() })
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_id_belongs_to_its_user() {
     let (_fake, broker) = start().await;
     let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
@@ -72,7 +72,7 @@ async fn a_client_id_belongs_to_its_user() {
     assert_eq!(visit(&broker, Config::default(), persistent(Version::V5)).await, (Reason::SUCCESS, true, 1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_default_exchange_takes_no_message_into_a_session() {
     const QUEUE: &str = "mqtt-subscription-cqos1";
     let (_fake, broker) = start().await;
@@ -95,7 +95,7 @@ async fn the_default_exchange_takes_no_message_into_a_session() {
     assert_eq!(publishes(&owner.take().await), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_user_resumes_a_deleted_users_session_only_with_the_rights_to_its_topics() {
     for (topics, configure, outcome) in [
         (r"^a\.", "", (Reason::SUCCESS, true, 1)),
@@ -117,7 +117,7 @@ async fn another_user_resumes_a_deleted_users_session_only_with_the_rights_to_it
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_permission_for_exactly_one_filter_covers_its_messages() {
     let (fake, broker) = start().await;
     permit_topics(&fake, "app", r"^a\.#$");
@@ -127,7 +127,7 @@ async fn a_permission_for_exactly_one_filter_covers_its_messages() {
     assert_eq!(publishes(&peer.take().await), 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_will_is_dropped_with_the_right_to_publish_it() {
     for (topics, count) in [(r"^[ab]\.", 1), (r"^b\.", 0)] {
         let (fake, broker) = start().await;
@@ -140,7 +140,7 @@ async fn a_will_is_dropped_with_the_right_to_publish_it() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_its_own_user_cancels_a_delayed_will() {
     for (next, count) in [(persistent(Version::V5), 0), (Connect { will: will(60), ..as_app() }, 1), (as_app(), 1)] {
         let (fake, broker) = start().await;
@@ -152,7 +152,7 @@ async fn only_its_own_user_cancels_a_delayed_will() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_pattern_ties_client_ids_to_their_user() {
     let (_fake, broker) = start().await;
     for (id, reason) in
@@ -163,7 +163,7 @@ async fn a_pattern_ties_client_ids_to_their_user() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_may_publish_only_its_own_bridge_state_below_sys() {
     let (_fake, broker) = start().await;
     for (topic, is_allowed) in [
@@ -180,7 +180,7 @@ async fn a_client_may_publish_only_its_own_bridge_state_below_sys() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_messages_of_an_ended_subscription_do_not_go_to_another_user() {
     let (fake, broker) = start().await;
     permit_topics(&fake, "app", r"^b\.");
@@ -193,7 +193,7 @@ async fn the_messages_of_an_ended_subscription_do_not_go_to_another_user() {
     assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_operators_binding_is_a_grant_to_a_session_and_does_not_end_a_share() {
     for (filter, queue) in [("b/c", "mqtt-subscription-cqos1"), ("$share/g/b/c", "mqtt-share-g/b/c")] {
         let (fake, broker) = start().await;
@@ -211,7 +211,7 @@ async fn an_operators_binding_is_a_grant_to_a_session_and_does_not_end_a_share()
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_session_stays_discarded_if_the_connection_ends_before_its_queues() {
     // Without an expiry, the client id is forgotten long before the queues expire.
     for connect in [as_app(), Connect { properties: Default::default(), ..as_app() }] {

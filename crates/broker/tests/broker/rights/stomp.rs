@@ -43,7 +43,7 @@ const TABLE: &[(&str, &[Right])] = &[
     ("UNSUBSCRIBE id:s destination:/topic/k durable:true x-queue-name:q", &[Of(Configure, Queue, "q")]),
 ];
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_frame_needs_all_its_rights_and_no_others() {
     for &(frames, needs) in TABLE {
         for missing in needs.iter().copied().map(Some).chain([None]) {

@@ -53,7 +53,7 @@ async fn answers(socket_type: &str, options: &str, rights: &[Right]) -> String {
     socket.received().await.concat()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_socket_needs_all_its_rights_and_no_others() {
     for &(socket_type, options, needs) in TABLE {
         let allowed = answers(socket_type, options, needs).await;

@@ -7,7 +7,7 @@ use super::{Peer, start};
 
 const CONNECT: &str = "CONNECT login:guest passcode:guest";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn frames_before_the_end_of_the_input_are_carried_out() {
     let (_fake, broker, mut client, _) = start().await;
     let mut peer = Peer::new(&broker);
@@ -19,7 +19,7 @@ async fn frames_before_the_end_of_the_input_are_carried_out() {
     assert_eq!(client.declare("new").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_bad_first_frame_is_an_error() {
     let (_fake, broker, ..) = start().await;
     for (frames, error) in [
@@ -36,7 +36,7 @@ async fn a_bad_first_frame_is_an_error() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn timers_follow_the_granted_heartbeats() {
     let (_fake, broker, ..) = start().await;
     for (heartbeats, expected) in [
@@ -59,7 +59,7 @@ async fn timers_follow_the_granted_heartbeats() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_alarm_also_stops_a_transaction_from_growing() {
     let (_fake, broker, _, mut peer) = start().await;
     broker.set_alarm(Some("low on memory"));

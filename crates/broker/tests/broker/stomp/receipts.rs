@@ -8,7 +8,7 @@ use crate::client::short;
 
 const SEND: &str = "SEND destination:/amq/queue/q";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn any_receipt_waits_for_earlier_messages() {
     for (frame, answer) in [
         (SEND, "RECEIPT 1"),
@@ -25,7 +25,7 @@ async fn any_receipt_waits_for_earlier_messages() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_receipt_waits_for_earlier_acknowledgements() {
     for (is_committed, answer) in [(true, "RECEIPT 1; b"), (false, "ERROR internal_error")] {
         let (fake, _broker, _, mut peer) = start().await;
@@ -45,7 +45,7 @@ async fn a_receipt_waits_for_earlier_acknowledgements() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refused_message_ends_the_receipts() {
     for (receipt, error) in [(" receipt:2", "Message refused 2"), ("", "Message refused")] {
         let (fake, _broker, _, mut peer) = start().await;
@@ -59,7 +59,7 @@ async fn a_refused_message_ends_the_receipts() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_change_of_leader_keeps_the_receipt_and_a_lost_majority_does_not() {
     let (fake, _broker, _, mut peer) = start().await;
     fake.hold();
@@ -71,7 +71,7 @@ async fn a_change_of_leader_keeps_the_receipt_and_a_lost_majority_does_not() {
     assert_eq!(peer.heard().await, "ERROR Message refused 2");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_false_user_id_stops_later_messages() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let frames = format!("{SEND} user-id:guest receipt:1; {SEND} user-id:admin receipt:2; {SEND}");
@@ -79,7 +79,7 @@ async fn a_false_user_id_stops_later_messages() {
     assert_eq!(client.declare("q").await.message_count, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_missing_queue_gives_no_receipt_and_is_declared_again() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     peer.ask("SEND destination:/queue/q").await;

@@ -9,7 +9,7 @@ fn queues(broker: &Broker) -> Vec<String> {
     machine.queues_in_vhost(b"/").map(|queue| queue.name.to_string()).filter(|name| name != "q").collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_names_its_destination() {
     for (subscribed, sent, named) in [
         ("/amq/queue/q", "q", "/queue/q"),
@@ -28,7 +28,7 @@ async fn a_message_names_its_destination() {
 }
 
 /// The names are those that RabbitMQ 4.2.5 has given.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_durable_subscription_has_the_queue_of_rabbitmq() {
     for (topic, id, name, is_active) in [
         ("news.*", "s1", "PtzBZjGV8Yh0Yh6qvm32Vg", true),
@@ -47,7 +47,7 @@ async fn a_durable_subscription_has_the_queue_of_rabbitmq() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refused_binding_leaves_no_queue() {
     let (_fake, broker, _, mut peer) = start().await;
     assert_eq!(
@@ -57,7 +57,7 @@ async fn a_refused_binding_leaves_no_queue() {
     assert!(queues(&broker).is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_acknowledgement_covers_what_its_mode_says_and_no_other_subscription() {
     for (mode, verb, again, left) in [
         ("auto", "ACK", "", 0),
@@ -80,7 +80,7 @@ async fn an_acknowledgement_covers_what_its_mode_says_and_no_other_subscription(
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_prefetch_and_the_ids_belong_to_one_subscriber() {
     let (_fake, broker, mut client, mut peer) = start().await;
     ["a", "b", "c", "d"].into_iter().for_each(|body| client.publish("", "q", body));
@@ -94,7 +94,7 @@ async fn the_prefetch_and_the_ids_belong_to_one_subscriber() {
     assert_eq!(next.ask(&format!("ACK id:{}", peer.ids["a"])).await, "ERROR Invalid header");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn replies_reach_their_temporary_queue() {
     let (_fake, broker, _, mut peer) = start().await;
     let mut server = Peer::log_in(&broker, "guest", "guest").await;
@@ -110,7 +110,7 @@ async fn replies_reach_their_temporary_queue() {
     assert!(queues(&broker).is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_selector_reads_headers_as_numbers_and_by_their_names() {
     let (_fake, _broker, _, mut peer) = start().await;
     peer.ask("SUBSCRIBE id:s destination:/topic/t selector:amount>100AND(type=='order')AND(order-type!='old')").await;

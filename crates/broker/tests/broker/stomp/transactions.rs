@@ -6,7 +6,7 @@ use super::{Peer, start};
 
 const SEND: &str = "SEND destination:/queue/q";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn transactions_are_independent_and_take_effect_at_their_commit() {
     let (fake, _broker, _, mut peer) = start().await;
     peer.ask("SUBSCRIBE id:s destination:/queue/q; BEGIN transaction:a; BEGIN transaction:b").await;
@@ -18,7 +18,7 @@ async fn transactions_are_independent_and_take_effect_at_their_commit() {
     assert_eq!(peer.ask("COMMIT transaction:a").await, "ERROR Bad transaction");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_a_successful_commit_acknowledges() {
     for (end, answer, left) in [
         ("COMMIT", "RECEIPT 1", 0),
@@ -38,7 +38,7 @@ async fn only_a_successful_commit_acknowledges() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_that_a_queue_rejects_fails() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     crate::transactions::declare_full(&mut client).await;
@@ -46,7 +46,7 @@ async fn a_commit_that_a_queue_rejects_fails() {
     assert_eq!(peer.ask(frames).await, "ERROR precondition_failed 1");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn open_transactions_are_bounded() {
     let (_fake, broker, _, mut peer) = start().await;
     let begins: Vec<_> = (0..1024).map(|number| format!("BEGIN transaction:{number}")).collect();
@@ -62,7 +62,7 @@ async fn open_transactions_are_bounded() {
     assert_eq!(peer.ask(&large).await, "ERROR Bad transaction");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_receipt_of_a_send_follows_only_a_successful_commit() {
     for (end, answer) in [
         ("COMMIT transaction:t receipt:2", "RECEIPT 1; RECEIPT 2"),
@@ -77,7 +77,7 @@ async fn the_receipt_of_a_send_follows_only_a_successful_commit() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_fails_if_a_message_that_it_acknowledges_was_requeued_meanwhile() {
     for (mode, acked, requeued) in [("client-individual", "a", "a"), ("client", "b", "a")] {
         let (_fake, _broker, mut client, mut peer) = start().await;
@@ -93,7 +93,7 @@ async fn a_commit_fails_if_a_message_that_it_acknowledges_was_requeued_meanwhile
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_that_waits_for_the_receipt_of_a_send_gets_it_and_waits_only_once() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     assert_eq!(peer.ask(&format!("BEGIN transaction:t; {SEND} transaction:t receipt:1")).await, "");

@@ -114,7 +114,7 @@ async fn the_vhost_must_exist_and_be_open_to_the_user() {
 }
 
 /// The clock runs, since passwords are hashed on other threads.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn with_scram_both_sides_prove_that_they_know_the_password() {
     let (_fake, broker) = Fake::start_with(|config| config.has_scram = true);
     let password = broker.hash_password(&short("app"), b"s3cret").await;

@@ -11,8 +11,8 @@ fn at(level: Level) -> Announcement {
     Announcement { level, ..Announcement::default() }
 }
 
-#[test]
-fn nothing_is_said_of_a_peer_that_was_never_heard_of() {
+#[tokio::test(start_paused = true)]
+async fn nothing_is_said_of_a_peer_that_was_never_heard_of() {
     let liveness = Liveness::default();
     assert_eq!(liveness.verdict(PEER, Duration::ZERO), Verdict::Unknown);
     assert!(!liveness.is_up(PEER));
@@ -21,8 +21,8 @@ fn nothing_is_said_of_a_peer_that_was_never_heard_of() {
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Unknown);
 }
 
-#[test]
-fn a_peer_that_is_up_is_here_in_its_latest_incarnation() {
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_is_up_is_here_in_its_latest_incarnation() {
     let liveness = Liveness::default();
     liveness.up(PEER, 7, at(Level::OWN));
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Here { boot: 7 });
@@ -31,8 +31,8 @@ fn a_peer_that_is_up_is_here_in_its_latest_incarnation() {
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Here { boot: 9 }, "incarnations do not go back");
 }
 
-#[test]
-fn a_peer_that_refuses_is_gone_at_once_and_is_here_again_when_it_is_up() {
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_refuses_is_gone_at_once_and_is_here_again_when_it_is_up() {
     let liveness = Liveness::default();
     liveness.up(PEER, 7, at(Level::OWN));
     assert!(liveness.down(PEER, Down::Refused));
@@ -41,8 +41,8 @@ fn a_peer_that_refuses_is_gone_at_once_and_is_here_again_when_it_is_up() {
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Here { boot: 8 });
 }
 
-#[test]
-fn a_peer_that_is_known_to_be_gone_stays_so_until_it_speaks() {
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_is_known_to_be_gone_stays_so_until_it_speaks() {
     let liveness = Liveness::default();
     liveness.up(PEER, 7, at(Level::OWN));
     liveness.down(PEER, Down::Refused);
@@ -57,8 +57,8 @@ fn a_peer_that_is_known_to_be_gone_stays_so_until_it_speaks() {
     }
 }
 
-#[test]
-fn a_peer_that_does_not_listen_is_there_while_it_has_a_stream_open() {
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_does_not_listen_is_there_while_it_has_a_stream_open() {
     let liveness = Liveness::default();
     liveness.up(PEER, 7, at(Level::OWN));
     liveness.seen(PEER, 7, at(Level::OWN));
@@ -77,8 +77,8 @@ fn a_peer_that_does_not_listen_is_there_while_it_has_a_stream_open() {
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Gone);
 }
 
-#[test]
-fn a_peer_that_was_never_heard_of_may_live_at_another_address() {
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_was_never_heard_of_may_live_at_another_address() {
     let liveness = Liveness::default();
     liveness.down(PEER, Down::Refused);
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Unknown);
@@ -99,21 +99,18 @@ async fn a_peer_is_unreachable_from_the_first_failure_until_its_link_is_up() {
     assert_eq!(liveness.unreachable_for(PEER), None);
 }
 
-#[test]
-fn a_peer_out_of_reach_is_gone_after_the_grace() {
+#[tokio::test(start_paused = true)]
+async fn a_peer_out_of_reach_is_gone_after_the_grace() {
     let liveness = Liveness::default();
     liveness.up(PEER, 7, at(Level::OWN));
     liveness.down(PEER, Down::Unreachable);
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Unknown);
-    let start = Instant::now();
-    while start.elapsed() < Duration::from_millis(1) {
-        std::hint::spin_loop();
-    }
+    tokio::time::advance(Duration::from_millis(1)).await;
     assert_eq!(liveness.verdict(PEER, Duration::ZERO), Verdict::Gone);
 }
 
-#[test]
-fn only_a_change_is_news() {
+#[tokio::test(start_paused = true)]
+async fn only_a_change_is_news() {
     let liveness = Liveness::default();
     assert!(!liveness.down(PEER, Down::Unreachable), "it was not up");
     liveness.up(PEER, 7, at(Level::OWN));
@@ -125,7 +122,7 @@ fn only_a_change_is_news() {
     assert!(!liveness.up(PEER, 8, at(Level::OWN)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn whoever_waits_is_woken_by_a_change() {
     let liveness = Liveness::default();
     let changes: [fn(&Liveness); 3] = [
@@ -141,23 +138,23 @@ async fn whoever_waits_is_woken_by_a_change() {
     }
 }
 
-#[test]
-fn a_peer_is_silent_since_it_was_heard_from_last_and_one_that_was_never_heard_since_the_start() {
+#[tokio::test(start_paused = true)]
+async fn a_peer_is_silent_since_it_was_heard_from_last_and_one_that_was_never_heard_since_the_start() {
     let liveness = Liveness::default();
-    let never = liveness.silent_for(PEER);
+    let second = Duration::from_secs(1);
+    tokio::time::advance(second).await;
     liveness.up(PEER, 7, at(Level::OWN));
     assert_eq!(liveness.silent_for(PEER), Duration::ZERO);
     liveness.down(PEER, Down::Unreachable);
-    assert!(liveness.silent_for(PEER) < LONG);
-    assert!(liveness.silent_for(NodeId(3)) >= never, "since the start");
+    tokio::time::advance(second).await;
+    assert_eq!([PEER, NodeId(3)].map(|node| liveness.silent_for(node)), [second, 2 * second]);
     // It cannot be reached, and yet it is there.
-    let before = Instant::now();
     liveness.seen(PEER, 7, at(Level::OWN));
-    assert!(liveness.silent_for(PEER) <= before.elapsed());
+    assert_eq!(liveness.silent_for(PEER), Duration::ZERO);
 }
 
-#[test]
-fn after_a_founding_the_level_of_a_peer_is_awaited_until_it_reports() {
+#[tokio::test(start_paused = true)]
+async fn after_a_founding_the_level_of_a_peer_is_awaited_until_it_reports() {
     let liveness = Liveness::default();
     assert!(!liveness.awaits_level(PEER, LONG), "in an existing cluster it may be gone for good");
     liveness.set_founding();

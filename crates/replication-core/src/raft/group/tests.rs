@@ -2,14 +2,13 @@
 
 mod elections;
 
-use std::time::Instant;
-
 use bytes::Bytes;
 use openraft::{
     EntryPayload,
     raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest},
 };
 use storage::sim::{SimStore, SyncMode};
+use tokio::time::Instant;
 
 use super::*;
 use crate::{
@@ -121,7 +120,7 @@ async fn begun_anew() -> (Arc<Group<Nothing>>, Vote, LogId) {
     (open(&context, None).await, vote, last)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replica_whose_machine_panics_has_failed_and_one_that_is_told_to_end_has_not() {
     let context = context();
     let founding = Some(BTreeSet::from([NODE]));
@@ -136,7 +135,7 @@ async fn a_replica_whose_machine_panics_has_failed_and_one_that_is_told_to_end_h
     assert_eq!(ending.failure(), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replica_that_begins_anew_goes_on_from_the_vote_of_the_one_before_it() {
     let (new, vote, _) = begun_anew().await;
     assert_eq!(new.log.last_log_id(), None, "there is nothing else left");
@@ -144,7 +143,7 @@ async fn a_replica_that_begins_anew_goes_on_from_the_vote_of_the_one_before_it()
     until(|| new.term() == vote.leader_id.term).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replica_that_begins_anew_votes_for_nobody_who_lacks_what_the_one_before_it_acknowledged() {
     let (new, vote, last) = begun_anew().await;
     let candidate = Vote::new(vote.leader_id.term + 10, 2);
@@ -162,7 +161,7 @@ async fn a_replica_that_begins_anew_votes_for_nobody_who_lacks_what_the_one_befo
     assert_eq!(new.log.vote(), Some(vote), "nothing was promised to it");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replica_that_begins_anew_does_not_stand_for_election_before_it_has_as_much_as_the_one_before_it() {
     let (new, vote, last) = begun_anew().await;
     assert!(!new.stand(election::Cause::LeaderGone).await);
@@ -172,7 +171,7 @@ async fn a_replica_that_begins_anew_does_not_stand_for_election_before_it_has_as
     assert!(!new.promise.allows(None) && new.promise.allows(Some(last)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replica_that_may_not_stand_for_election_does_not_when_its_disk_has_hung_either() {
     let (new, vote, _) = begun_anew().await;
     // It hears that it is alone, so that it would be elected at once; but not yet everything that it had.
