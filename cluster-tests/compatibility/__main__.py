@@ -92,14 +92,13 @@ def freeze(node: Node, tree: Path) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--broker", type=Path, required=True, help="the quorate binary")
-    parser.add_argument("--port-offset", type=int, default=0, help="added to each standard port")
     parser.add_argument("--tree", type=Path, default=HERE.parents[1], help="the binary's checkout; default: this one")
     parser.add_argument("--freeze", action="store_true", help="add to the frozen lists instead of checking them")
     options = parser.parse_args()
     check_itself()
     with (
         tempfile.TemporaryDirectory(prefix="quorate-compatibility-") as folder,
-        running(options.broker.resolve(), Path(folder), options.port_offset) as node,
+        running(options.broker.resolve(), Path(folder)) as node,
         scenario.populated(node),
         protocols.connected(node),
     ):

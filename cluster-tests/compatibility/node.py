@@ -6,39 +6,27 @@ import http.client
 import json
 import secrets
 import subprocess
-import sys
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-HOST = "127.0.0.1"
+import harness
+
+HOST = harness.HOST
 # All listeners that need no certificate.
-PORTS = {
-    "amqp": 5672,
-    "stream": 5552,
-    "mqtt": 1883,
-    "stomp": 61613,
-    "zeromq": 5555,
-    "http": 15672,
-    "prometheus": 15692,
-    "peer": 25672,
-}
+LISTENERS = ["amqp", "stream", "mqtt", "stomp", "zeromq", "http", "prometheus", "peer"]
 NAME = "node1"
 USER = "admin"
 TIMEOUT_S = 60
-POLL_INTERVAL_S = 0.2
 
 
 def wait(condition: Callable[[], bool]) -> bool:
     """Returns whether the condition became true in time."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(POLL_INTERVAL_S)
-    return True
+    try:
+        return harness.until(condition, seconds=TIMEOUT_S)
+    except AssertionError:
+        return False
 
 
 @dataclass(frozen=True)
@@ -95,10 +83,9 @@ class Node:
 
 
 @contextlib.contextmanager
-def running(binary: Path, folder: Path, port_offset: int) -> Iterator[Node]:
+def running(binary: Path, folder: Path) -> Iterator[Node]:
     """Starts a node with its data in the folder, and waits until it is ready."""
-    # The random password keeps the check from changing another broker that has the same ports.
-    node = Node(binary, folder, {name: port + port_offset for name, port in PORTS.items()}, secrets.token_hex())
+    node = Node(binary, folder, {name: harness.free_port() for name in LISTENERS}, secrets.token_hex())
     settings: dict[str, dict[str, object]] = {
         "node": {"name": NAME},
         "cluster": {"shards": 2},
@@ -109,21 +96,10 @@ def running(binary: Path, folder: Path, port_offset: int) -> Iterator[Node]:
     lines = [f"{name}.{key} = {json.dumps(value)}\n" for name, keys in settings.items() for key, value in keys.items()]
     config, log = folder / "quorate.toml", folder / "log"
     config.write_text("".join(lines))
-    with log.open("w") as output:
-        process = subprocess.Popen(
-            [binary, "server", "--config", config], env={"HOME": str(folder)}, cwd=folder, stdout=output, stderr=output
-        )
-
-    def is_ready() -> bool:
-        try:
-            return node.get("/health/ready").ok and node.get("/api/whoami").ok
-        except OSError, http.client.HTTPException:
-            return False
-
+    command: list[str | Path] = [binary, "server", "--config", config]
+    process = harness.Node(command, log, node.ports["http"], {"HOME": str(folder)}, folder)
     try:
-        if not wait(lambda: process.poll() is not None or is_ready()) or process.poll() is not None:
-            sys.exit(f"the node did not start:\n{log.read_text()}")
+        harness.until(lambda: process.is_ready() and node.get("/api/whoami").ok, log.read_text)
         yield node
     finally:
-        process.kill()
-        process.wait()
+        process.end()

@@ -16,7 +16,8 @@ from testcontainers.core.container import DockerContainer
 from testcontainers.core.wait_strategies import LogMessageWaitStrategy
 
 import engine
-from engine import run, wait_until
+from engine import run
+from harness import TIMEOUT_S, until
 
 GUIDE = Path(__file__).parents[2] / "docs/how-to/run-in-containers.md"
 BODIES = [str(number).encode() for number in range(100)]
@@ -50,7 +51,7 @@ def publish(parameters: pika.ConnectionParameters) -> None:
 
 def consume(parameters: pika.ConnectionParameters) -> None:
     with pika.BlockingConnection(parameters) as connection:
-        deliveries = connection.channel().consume("orders", auto_ack=True, inactivity_timeout=engine.TIMEOUT_S)
+        deliveries = connection.channel().consume("orders", auto_ack=True, inactivity_timeout=TIMEOUT_S)
         for expected, (_, _, body) in zip(BODIES, deliveries, strict=False):
             assert body == expected, f"got {body!r} instead of {expected!r}"
 
@@ -84,7 +85,7 @@ class Tests:
         try:
             run(*compose, "up", "--detach", "--pull", "never")
             containers = run(*compose, "ps", "--quiet").split()
-            wait_until("the containers are healthy", lambda: all(map(is_healthy, containers)))
+            until(lambda: all(map(is_healthy, containers)), "the containers are healthy")
             yield containers
         except Exception:
             print(run(*compose, "logs", "--tail", "20"))
@@ -116,7 +117,7 @@ class Tests:
     def test_the_ordinary_image_refuses_guest_and_has_no_shell(self) -> None:
         with DockerContainer(self.ordinary).with_exposed_ports(5672) as container:
             name = container.get_wrapped_container().id
-            wait_until("the node is healthy", lambda: is_healthy(name))
+            until(lambda: is_healthy(name), "the node is healthy")
             assert_refused(login(container.get_exposed_port(5672)))
             programs = Path(run("podman", "mount", name).strip()).glob("**/bin/*")
             assert {program.resolve().name for program in programs} == {"quorate"}
@@ -131,7 +132,7 @@ class Tests:
         (engine.FOLDER / ".env").write_text("CLUSTER_SECRET=the-secret-of-this-cluster\n")
         with self.project("guide", text) as nodes:
             assert len(nodes) == 3, nodes
-            wait_until("all nodes log their start", lambda: all(STARTED in run("podman", "logs", n) for n in nodes))
+            until(lambda: all(STARTED in run("podman", "logs", n) for n in nodes), "all nodes log their start")
             publish(login(5672, "admin", "s3cret"))
             run("podman", "kill", "guide-node1-1")
             consume(login(5673, "admin", "s3cret"))

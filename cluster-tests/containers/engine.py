@@ -4,12 +4,10 @@ import json
 import os
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
 
-TIMEOUT_S = 120
-POLL_S = 0.2
+from harness import TIMEOUT_S, until
+
 # The namespace's own, and so empty at the start.
 FOLDER = Path("/run/containers-test")
 SOCKET = FOLDER / "podman.sock"
@@ -47,13 +45,6 @@ def run(*command: str | Path) -> str:
     )
     assert done.returncode == 0, f"{' '.join(map(str, command))} exited with {done.returncode}: {done.stdout}"
     return done.stdout
-
-
-def wait_until(what: str, is_done: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not is_done():
-        assert time.monotonic() < deadline, f"timeout: {what}"
-        time.sleep(POLL_S)
 
 
 def enter_namespaces() -> None:
@@ -106,4 +97,4 @@ def start(podman: Path, images: list[Path]) -> None:
         run("podman", "pull", f"docker-archive:{image}")
     # It logs that systemd is missing for each container. Its clients get the errors that matter.
     subprocess.Popen(["podman", "system", "service", "--time", "0", f"unix://{SOCKET}"], stderr=subprocess.DEVNULL)
-    wait_until("podman listens", SOCKET.exists)
+    until(SOCKET.exists, "podman listens")

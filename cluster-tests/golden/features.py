@@ -28,8 +28,9 @@ import proton
 import proton.utils
 import rstream
 
-from brokers import HOST, TIMEOUT_S, Broker, until
+from brokers import Broker
 from device import Device, text
+from harness import HOST, TIMEOUT_S, until
 from nodes import Nodes, Vhost, encoded
 from sites import ALL_RIGHTS, dashed
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import pika
 
-from brokers import until
 from features import Filler
+from harness import until
 from nodes import LOAD, Nodes
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)

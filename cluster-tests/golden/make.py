@@ -4,7 +4,7 @@
     export PYTHONPATH=../links QUORATE_BINARY=FIFTH ROCKSDB_LIBRARY=.../librocksdb.so.11
     unshare -ru sh -c 'hostname golden; python make.py FIRST SECOND THIRD FOURTH FIFTH'
 
-The arguments are the binaries of the releases, which `cargo xtask faults --releases` builds, and the library is the one
+The arguments are the binaries of the releases, each built from its commit, and the library is the one
 that `ldd` shows for them. RocksDB writes the host's name into its tables, hence the other name.
 """
 
@@ -21,8 +21,8 @@ from pathlib import Path
 from typing import Any
 
 import variants
-from brokers import until
 from features import Filler
+from harness import until
 from histories import HISTORIES, MISSED_SWITCH, MOVING, OLD_CHECKPOINTS, STORED_HOLD, TAILS, History, Stage
 from load import Load
 from nodes import DATA, LOAD, Nodes

@@ -10,7 +10,8 @@ from typing import Any
 import pika
 import rstream
 
-from brokers import GUEST, HOST, PORTS, TIMEOUT_S, Cluster, until
+from brokers import GUEST, Cluster
+from harness import HOST, TIMEOUT_S, free_port, until
 from sites import Site
 from stream_clients import Stream
 
@@ -21,7 +22,7 @@ KEY = "k" * 32
 LOAD = "load"
 # A process runs one cluster at a time.
 NODE_PORTS = {
-    name: {kind: next(PORTS) for kind in ("amqp", "http", "peer", "stream", "mqtt")} for name in ("n1", "n2", "n3")
+    name: {kind: free_port() for kind in ("amqp", "http", "peer", "stream", "mqtt")} for name in ("n1", "n2", "n3")
 }
 
 

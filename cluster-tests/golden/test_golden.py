@@ -13,8 +13,9 @@ import time
 import pika
 import pytest
 
-from brokers import HOST, TIMEOUT_S, Broker, quorate, until
+from brokers import Broker, quorate
 from device import PUBCOMP, PUBREL, Device
+from harness import HOST, TIMEOUT_S, until
 from histories import HISTORIES
 from nodes import DATA, LOAD, Nodes, Vhost, encoded
 

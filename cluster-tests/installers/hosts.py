@@ -2,12 +2,11 @@
 
 import os
 import subprocess
-import time
-from collections.abc import Callable
 from pathlib import Path
 
+from harness import until
+
 TIMEOUT_S = 600
-WAIT_S = 60
 UNSHARE = ["unshare", "--mount", "--pid", "--ipc", "--uts", "--fork", "--kill-child"]
 
 
@@ -22,13 +21,6 @@ def run(*command: str | Path) -> str:
     done = attempt(*command)
     assert done.returncode == 0, f"{command} exited with {done.returncode}:\n{done.stdout}{done.stderr}"
     return done.stdout
-
-
-def until(what: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + WAIT_S
-    while not condition():
-        assert time.monotonic() < deadline, f"waited {WAIT_S} s for {what}"
-        time.sleep(0.2)
 
 
 class Host:
@@ -47,7 +39,7 @@ class Host:
         boot = ["sh", str(Path(__file__).with_name("boot.sh")), str(debian), str(cgroup / self.name)]
         enter = ["nsenter", f"--net=/run/netns/{self.name}"]
         subprocess.Popen([*enter, *UNSHARE, *boot], cwd=self.name, stdin=subprocess.DEVNULL, start_new_session=True)
-        until(f"sshd on {self.name}", lambda: attempt(*self.ssh, "true").returncode == 0)
+        until(lambda: attempt(*self.ssh, "true").returncode == 0, f"sshd on {self.name}")
 
     def run(self, script: str) -> str:
         return run(*self.ssh, script).strip()

@@ -11,7 +11,8 @@ from typing import Any
 
 import pika
 
-from hosts import Host, until
+from harness import until
+from hosts import Host
 
 USER = {"name": "shop", "password": "s3cret \"'\\ é", "vhosts": ["shop"]}
 # Between two messages of one publisher, so that the load leaves CPU for the hosts.
@@ -48,7 +49,7 @@ class Load:
 
     def await_confirms(self) -> None:
         before = {queue: len(bodies) for queue, bodies in self.confirmed.items()}
-        until("confirms", lambda: all(len(self.confirmed[queue]) > count for queue, count in before.items()))
+        until(lambda: all(len(self.confirmed[queue]) > count for queue, count in before.items()), "confirms")
 
     def publish(self, first: int) -> None:
         queue, numbers, last = self.hosts[first].name, itertools.count(), time.monotonic()

@@ -14,7 +14,8 @@ from typing import Any
 import yaml
 
 import openstack
-from hosts import Host, attempt, boot, run, until
+from harness import until
+from hosts import Host, attempt, boot, run
 from load import USER, Load
 
 PLAYBOOKS = Path(__file__).parents[2] / "crates/packaging/ansible"
@@ -177,7 +178,7 @@ def without_certificates(cluster: Cluster) -> None:
     for lines in f"{new}\n{generated}", new:
         cluster.variables["quorate_cluster_secret"] = lines
         cluster.play()
-        until("the new secret", lambda: secrets() == {new})
+        until(lambda: secrets() == {new}, "the new secret")
     assert cluster.restarts() == before
     ok("quorate_cluster_secret rotates the secret without a restart")
 

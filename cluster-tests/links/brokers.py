@@ -3,35 +3,22 @@
 import base64
 import contextlib
 import http.client
-import itertools
 import json
 import os
 import signal
 import subprocess
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-HOST = "127.0.0.1"
+from harness import HOST, TIMEOUT_S, Node, free_port, until
+
 BINARY = os.environ["QUORATE_BINARY"]
-TIMEOUT_S = 120
-# Below the ports that the kernel hands out, so that a node finds its own free again after a restart.
-PORTS = itertools.count(12000 + int(os.environ.get("PORT_OFFSET", "0")))
 # Nodes keep their secret and the record of their cluster here, until the tests end.
 STATE = tempfile.TemporaryDirectory(prefix="quorate-state-")
 ENVIRONMENT = {"XDG_STATE_HOME": STATE.name}
 GUEST = {"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()}
-
-
-def until[T](probe: Callable[[], T | None], what: object = "a condition", seconds: float = TIMEOUT_S) -> T:
-    """Returns the first result that is true. If `what` is a function, it describes the state after a timeout."""
-    deadline = time.monotonic() + seconds
-    while not (found := probe()):
-        assert time.monotonic() < deadline, f"waited in vain: {what() if callable(what) else what}"
-        time.sleep(0.05)
-    return found
 
 
 def quorate(*words: str | Path) -> subprocess.CompletedProcess[str]:
@@ -72,9 +59,9 @@ class Cluster(Broker):
     def __init__(self, folder: Path, size: int, settings: str = "", is_small: bool = True) -> None:
         self.folder = folder
         self.ports = {
-            f"n{number}": {kind: next(PORTS) for kind in ("amqp", "http", "peer")} for number in range(1, size + 1)
+            f"n{number}": {kind: free_port() for kind in ("amqp", "http", "peer")} for number in range(1, size + 1)
         }
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.processes: dict[str, Node] = {}
         nodes = ", ".join(f'{{name = "{name}", peer = "{HOST}:{ports["peer"]}"}}' for name, ports in self.ports.items())
         for name, ports in self.ports.items():
             lines = [f'listen.{kind} = "{HOST}:{port}"' for kind, port in ports.items()]
@@ -92,9 +79,9 @@ class Cluster(Broker):
     def launch(self, *names: str, binary: str | None = None, **variables: str) -> None:
         """Starts these nodes, without waiting for them."""
         for name in names:
-            with (self.folder / f"{name}.log").open("a") as log:
-                command = [binary or BINARY, "server", "--config", str(self.folder / f"{name}.toml")]
-                self.processes[name] = subprocess.Popen(command, env=ENVIRONMENT | variables, stdout=log, stderr=log)
+            command = [binary or BINARY, "server", "--config", str(self.folder / f"{name}.toml")]
+            log = self.folder / f"{name}.log"
+            self.processes[name] = Node(command, log, self.ports[name]["http"], ENVIRONMENT | variables)
         self._choose_node()
 
     def stop(self, name: str) -> None:
@@ -109,9 +96,7 @@ class Cluster(Broker):
     def kill(self, *names: str) -> None:
         """Kills these nodes, or all."""
         for name in names or list(self.processes):
-            process = self.processes.pop(name)
-            process.kill()
-            process.wait()
+            self.processes.pop(name).end()
         self._choose_node()
 
     @contextlib.contextmanager
@@ -151,15 +136,7 @@ class Cluster(Broker):
         self.http, self.amqp = ports["http"], ports["amqp"]
 
     def is_ready(self, name: str) -> bool:
-        assert self.processes[name].poll() is None, (self.folder / f"{name}.log").read_text()[-1000:]
-        try:
-            with contextlib.closing(
-                http.client.HTTPConnection(HOST, self.ports[name]["http"], timeout=5)
-            ) as connection:
-                connection.request("GET", "/health/ready")
-                return connection.getresponse().status == 200
-        except OSError:
-            return False
+        return self.processes[name].is_ready()
 
 
 def rabbitmq(address: str) -> Broker:

@@ -2,7 +2,7 @@
 
 import socket
 
-from brokers import HOST, TIMEOUT_S
+from harness import HOST, TIMEOUT_S
 from sites import Site
 
 CONNECT, CONNACK, PUBLISH, PUBREC, PUBREL, PUBCOMP = 0x10, 0x20, 0x34, 0x50, 0x62, 0x70

@@ -17,7 +17,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from brokers import BINARY, HOST, Cluster, quorate, until
+from brokers import BINARY, Cluster, quorate
+from harness import HOST, until
 
 LINK_MESSAGES = 500_000
 BACKUP_MESSAGES = 2_000_000

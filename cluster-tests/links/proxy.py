@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import threading
 
-from brokers import HOST, PORTS
+from harness import HOST, free_port
 
 LOOP = asyncio.new_event_loop()
 threading.Thread(target=LOOP.run_forever, daemon=True).start()
@@ -14,7 +14,7 @@ class Proxy:
     """Forwards connections to a port."""
 
     def __init__(self, target: int) -> None:
-        self.port = next(PORTS)
+        self.port = free_port()
         self._target = target
         self._is_cut = False
         self._writers: set[asyncio.StreamWriter] = set()

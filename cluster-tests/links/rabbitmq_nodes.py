@@ -4,7 +4,8 @@ import os
 import subprocess
 from pathlib import Path
 
-from brokers import HOST, PORTS, TIMEOUT_S, Broker, quorate, until
+from brokers import Broker, quorate
+from harness import HOST, TIMEOUT_S, free_port, until
 
 PLUGINS = "[rabbitmq_management,rabbitmq_stream,rabbitmq_consistent_hash_exchange]."
 LISTENERS = {
@@ -20,14 +21,14 @@ class RabbitMq(Broker):
 
     def __init__(self, home: Path, folder: Path, size: int) -> None:
         self.home, self.folder, self.ca = home, folder, folder / "ca.pem"
-        self.ports = [{kind: next(PORTS) for kind in [*LISTENERS, "http", "https", "peer"]} for _ in range(size)]
+        self.ports = [{kind: free_port() for kind in [*LISTENERS, "http", "https", "peer"]} for _ in range(size)]
         self.processes: list[subprocess.Popen[bytes]] = []
         self.environment = {
             # A conda environment has its own Erlang.
             "PATH": f"{home}/../../bin:{os.environ['PATH']}",
             "HOME": str(folder),
             "LANG": "C.UTF-8",
-            "ERL_EPMD_PORT": str(next(PORTS)),
+            "ERL_EPMD_PORT": str(free_port()),
             "ERL_EPMD_ADDRESS": HOST,
             "ERL_FLAGS": "-kernel inet_dist_use_interface {127,0,0,1}",
             # With this the script becomes the node, so that the process id is the node's.

@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 
 import pika
 
-from brokers import HOST, TIMEOUT_S, Broker, until
+from brokers import Broker
+from harness import HOST, TIMEOUT_S, until
 
 PASSWORD = "link-s3cret"
 ALL_RIGHTS = {"configure": ".*", "write": ".*", "read": ".*"}

@@ -2,6 +2,9 @@
 
 On each node, the test pings the peer port, and a bystander publishes one message at a time. While a ping or a confirm
 waits, the node's Raft thread may spend 50 ms of CPU time, and no leader may change. `cargo xtask size` runs it.
+
+A ping waits only for that thread. A confirm also waits for the clients' worker, so its figure sums many pieces of work,
+and grows when the nodes compete for the CPU.
 """
 
 import argparse
@@ -19,7 +22,8 @@ from typing import Any
 
 from pika import frame, spec
 
-from brokers import HOST, Cluster, until
+from brokers import Cluster
+from harness import HOST, until
 
 STALL_MS_MAX = 50
 PATIENCE_S = 900

@@ -1,6 +1,12 @@
 """The soak test: three nodes under a churn of all that has a name or a lifetime, with restarts and a fast wall clock.
 
 Live data stays constant, so nothing that is recorded may grow. `cargo xtask soak` runs it.
+
+Each round of seven seconds moves the wall clock by an hour, and restarts one of the two nodes that are not measured.
+Timers on the monotonic clock are not sped up, so checkpoints follow 100 entries, and the scrub is set to an hour. The
+first day is not counted, and the bounded records are filled before it. A restart is compared with the start of an
+empty node at the same time, so that other work on the machine cancels out. Rewriting waiting messages and keeping too
+many histories have no slope, so each has a bound.
 """
 
 import argparse
@@ -19,8 +25,9 @@ from pathlib import Path
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
 
-from brokers import HOST, PORTS, Cluster, until
+from brokers import Cluster
 from device import text
+from harness import HOST, free_port, until
 
 HOUR_NS = 3600 * 10**9
 # The wall clock gains an hour in each round, and one node is restarted: a single restart's cost scatters by a fifth.
@@ -50,7 +57,7 @@ class Soak:
         self.cluster = Cluster(folder, 3, "storage.scrub_interval_hours = 1\nstorage.checkpoint_entries = 100")
         (folder / "empty").mkdir()
         self.empty = Cluster(folder / "empty", 1)
-        self.mqtt = {name: next(PORTS) for name in self.cluster.ports}
+        self.mqtt = {name: free_port() for name in self.cluster.ports}
         for name, port in self.mqtt.items():
             with (folder / f"{name}.toml").open("a") as settings:
                 settings.write(f'\nlisten.mqtt = "{HOST}:{port}"\n')

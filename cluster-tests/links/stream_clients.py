@@ -7,7 +7,7 @@ from typing import Any
 
 import rstream
 
-from brokers import HOST, TIMEOUT_S
+from harness import HOST, TIMEOUT_S
 
 
 class Stream:

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, unquote
 
-from brokers import HOST, TIMEOUT_S, Broker
+from brokers import Broker
+from harness import HOST, TIMEOUT_S
 
 
 @dataclass

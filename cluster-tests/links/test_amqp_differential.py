@@ -12,8 +12,8 @@ from pathlib import Path
 import pika
 import pytest
 
-from brokers import HOST, until
 from differential import declarations, deliveries
+from harness import HOST, until
 from test_differential import SEEDS, brokers, name  # noqa: F401  fixtures
 
 pytestmark = pytest.mark.slow

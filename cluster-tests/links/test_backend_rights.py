@@ -9,7 +9,7 @@ import pika
 import pytest
 
 from amqp10_frames import opening, sender
-from brokers import HOST, until
+from harness import HOST, until
 
 
 class Backend(http.server.BaseHTTPRequestHandler):

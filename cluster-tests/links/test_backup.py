@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from brokers import BINARY, Cluster, quorate, until
+from brokers import BINARY, Cluster, quorate
+from harness import until
 from sites import Site
 
 # Written once by `fill`, and never again: every later version has to restore it.

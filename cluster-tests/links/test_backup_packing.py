@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from brokers import BINARY, HOST, TIMEOUT_S, Cluster, quorate, until
+from brokers import BINARY, Cluster, quorate
+from harness import HOST, TIMEOUT_S, until
 from sites import PASSWORD, Site
 from test_backup import GOLDEN, check, error, output
 

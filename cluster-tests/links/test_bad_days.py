@@ -7,7 +7,8 @@ import time
 
 import pytest
 
-from brokers import quorate, until
+from brokers import quorate
+from harness import until
 from sites import Site
 
 

@@ -8,7 +8,8 @@ import signal
 import pika
 import pytest
 
-from brokers import HOST, Cluster, quorate, until
+from brokers import Cluster, quorate
+from harness import HOST, until
 from sites import Site
 
 

@@ -13,7 +13,8 @@ import termios
 import pika
 import pytest
 
-from brokers import BINARY, HOST, TIMEOUT_S, until
+from brokers import BINARY
+from harness import HOST, TIMEOUT_S, until
 from sites import PASSWORD, Site
 
 

@@ -2,13 +2,14 @@
 
 import contextlib
 
-from brokers import HOST, PORTS, Cluster, until
+from brokers import Cluster
 from device import Device
+from harness import HOST, free_port, until
 from sites import Site
 
 
 def test_stored_sessions_lose_the_expiry_of_a_day(new_cluster):
-    port = next(PORTS)
+    port = free_port()
     with new_cluster(1, f'listen.mqtt = "{HOST}:{port}"\nmqtt.session_expiry_s_max = 86400') as cluster:
         site = Site(cluster)
 

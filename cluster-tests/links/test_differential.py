@@ -10,9 +10,10 @@ import uuid
 import pika
 import pytest
 
-from brokers import HOST, rabbitmq, until
+from brokers import rabbitmq
 from differential import compare, metrics, sequence
 from differential.traffic import Traffic
+from harness import HOST, until
 
 pytestmark = pytest.mark.slow
 SEEDS = [int(seed) for seed in os.environ.get("DIFFERENTIAL_SEEDS", "1,2,3").split(",")]

@@ -2,11 +2,11 @@
 
 import pytest
 
-from brokers import HOST, PORTS, until
 from device import Device
+from harness import HOST, free_port, until
 from sites import ALL_RIGHTS, Site
 
-MQTT = next(PORTS)
+MQTT = free_port()
 SESSION = "mqtt-subscription-deviceqos1"
 
 

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from brokers import BINARY, HOST, TIMEOUT_S, Cluster, until
+from brokers import BINARY, Cluster
+from harness import HOST, TIMEOUT_S, until
 
 UNSHARE = shutil.which("unshare")
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not UNSHARE, reason="needs root and unshare")

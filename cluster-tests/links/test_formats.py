@@ -4,14 +4,15 @@ import contextlib
 
 import pytest
 
-from brokers import HOST, PORTS, quorate, until
+from brokers import quorate
 from device import Device
+from harness import HOST, free_port, until
 from sites import Site
 
 
 @pytest.fixture(scope="module")
 def node(new_cluster):
-    port = next(PORTS)
+    port = free_port()
     with new_cluster(1, f'listen.mqtt = "{HOST}:{port}"') as cluster:
         yield cluster, port
 

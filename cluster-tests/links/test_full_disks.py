@@ -10,7 +10,8 @@ import time
 import pika
 import pytest
 
-from brokers import HOST, Cluster, until
+from brokers import Cluster
+from harness import HOST, until
 from sites import Site
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

@@ -1,6 +1,6 @@
 """The cases in which a shovel of RabbitMQ loses or doubles messages although it waits for confirms."""
 
-from brokers import until
+from harness import until
 from proxy import Proxy
 
 ALL = list(range(100))

@@ -10,7 +10,8 @@ from urllib.parse import quote
 
 import pytest
 
-from brokers import BINARY, HOST, TIMEOUT_S, Cluster, until
+from brokers import BINARY, Cluster
+from harness import HOST, TIMEOUT_S, until
 from proxy import Proxy
 from sites import ALL_RIGHTS, Site
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from rstream import CompressionType
 
-from brokers import HOST, PORTS, until
+from harness import HOST, free_port, until
 from ledger import Ledger, repeating
 from rabbitmq_nodes import RabbitMq
 from sites import Site
@@ -57,7 +57,7 @@ def rabbitmq(request, tmp_path_factory):
 def cluster(new_cluster):
     with new_cluster(3) as cluster:
         cluster.kill("n1")
-        port = cluster.ports["n1"]["stream"] = next(PORTS)
+        port = cluster.ports["n1"]["stream"] = free_port()
         config = cluster.folder / "n1.toml"
         config.write_text(config.read_text().replace('stream = "off"', f'stream = "{HOST}:{port}"'))
         cluster.start()

@@ -4,7 +4,7 @@ import contextlib
 import http.client
 from urllib.parse import quote
 
-from brokers import HOST, until
+from harness import HOST, until
 from sites import Site
 
 LAST_BACKUP = "quorate_backup_last_timestamp_seconds"

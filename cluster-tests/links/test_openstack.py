@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from brokers import BINARY, HOST
+from brokers import BINARY
+from harness import HOST
 from sites import ALL_RIGHTS
 
 PAGE = Path(__file__).parents[2] / "docs/how-to/run-openstack.md"

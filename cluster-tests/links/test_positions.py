@@ -5,8 +5,9 @@ import shutil
 
 import pytest
 
-from brokers import HOST, PORTS, Cluster, quorate, until
+from brokers import Cluster, quorate
 from device import Device
+from harness import HOST, free_port, until
 from sites import Site
 
 TO_DEAD = {"dead_letter_exchange": "", "dead_letter_routing_key": "dead"}
@@ -97,7 +98,7 @@ class Rig:
 
     def __init__(self, folder, other):
         self.cluster, self.other = Cluster(folder, 3, "cluster.replace_after_ms = 1000"), other
-        self.mqtt = {name: next(PORTS) for name in self.cluster.ports}
+        self.mqtt = {name: free_port() for name in self.cluster.ports}
         for name, port in self.mqtt.items():
             with (folder / f"{name}.toml").open("a") as config:
                 config.write(f'\nlisten.mqtt = "{HOST}:{port}"\n')

@@ -15,15 +15,15 @@ import pika
 import pytest
 
 import brokers
-from brokers import HOST, PORTS, TIMEOUT_S, Broker, Cluster, quorate, until
+from brokers import Broker, Cluster, quorate
+from harness import HOST, TIMEOUT_S, free_port, until
 from proxy import Proxy
 from sites import Site
 
 slow = pytest.mark.slow
 SHIM = os.environ.get("QUORATE_SHIM")
-# A static binary loads no library, so the nodes with the shim then need another build.
-SHIM_BINARY = os.environ.get("QUORATE_SHIM_BINARY")
 needs_shim = pytest.mark.skipif(not SHIM, reason="QUORATE_SHIM does not name the library of cluster-tests/shim")
+FIVE_MINUTES_NS = 300 * 10**9
 DAY_NS = 86_400 * 10**9
 
 
@@ -35,12 +35,11 @@ def problems(broker, kind, login="guest:guest"):
     return [one for one in broker.api("GET", "quorate/problems", login=login)["problems"] if one["kind"] == kind]
 
 
-def problem(broker, kind, text, seconds=TIMEOUT_S):
+def problem(broker, kind, text):
     """Waits for a problem whose cause has that text."""
     found = until(
         lambda: [one for one in problems(broker, kind) if text in one["cause"]],
         lambda: (kind, text, broker.api("GET", "quorate/problems")),
-        seconds,
     )
     return found[0]
 
@@ -367,7 +366,7 @@ def test_a_certificate_that_expires_is_a_problem(new_cluster, tmp_path):
     key, certificate = tmp_path / "key.pem", tmp_path / "certificate.pem"
     request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 5 -subj /CN=localhost"
     subprocess.run([*request.split(), "-keyout", key, "-out", certificate], check=True, capture_output=True)
-    settings = f'tls.certificate = "{certificate}"\ntls.key = "{key}"\nlisten.amqps = "{HOST}:{next(PORTS)}"'
+    settings = f'tls.certificate = "{certificate}"\ntls.key = "{key}"\nlisten.amqps = "{HOST}:{free_port()}"'
     with new_cluster(1, settings + '\nlisten.https = "off"') as cluster:
         problem(cluster, "certificate_expires", "expires in 4 days")
 
@@ -413,7 +412,10 @@ def test_a_store_that_is_set_aside_is_a_problem(new_cluster):
 class Orders(ctypes.Structure):
     """The struct of that name in cluster-tests/shim."""
 
-    NAMES = "clock_offset sync_delay sync_errors syncs unreadable_device unreadable_inode failed_reads read_error"
+    NAMES = """
+        clock_offset sync_delay sync_errors syncs unreadable_device unreadable_inode failed_reads read_error
+        uptime_offset
+    """
     _fields_ = tuple((name, ctypes.c_int64) for name in NAMES.split())
 
 
@@ -421,7 +423,7 @@ def relaunch_with_shim(cluster: Cluster, name: str) -> Orders:
     cluster.stop(name)
     path = cluster.folder / f"{name}.orders"
     path.write_bytes(bytes(mmap.PAGESIZE))
-    cluster.launch(name, binary=SHIM_BINARY, LD_PRELOAD=str(SHIM), QUORATE_FAULTS_SHIM=str(path))
+    cluster.launch(name, LD_PRELOAD=str(SHIM), QUORATE_FAULTS_SHIM=str(path))
     maps = Path(f"/proc/{cluster.processes[name].pid}/maps")
     until(lambda: Path(SHIM).name in maps.read_text(), f"{name} to load the shim")
     with path.open("r+b") as file:
@@ -466,9 +468,12 @@ def test_what_is_overdue_is_a_problem(new_cluster, tmp_path):
 @needs_shim
 def test_a_slow_disk_is_a_problem_after_five_minutes(new_cluster):
     with new_cluster(1) as cluster:
-        restart_with_shim(cluster)["n1"].sync_delay = 150_000
+        orders = restart_with_shim(cluster)["n1"]
+        orders.sync_delay = 150_000
         Site(cluster)
-        problem(cluster, "disk_slow", "over 100 ms", 360)
+        assert not problems(cluster, "disk_slow")
+        orders.uptime_offset = FIVE_MINUTES_NS
+        problem(cluster, "disk_slow", "over 100 ms")
 
 
 @slow
@@ -528,4 +533,8 @@ def test_a_transaction_whose_decision_is_on_a_lost_node_is_a_problem_after_five_
         leader = Broker(cluster.ports[other]["http"], cluster.ports[other]["amqp"])
         until(lambda: progress(site, leader)["reasons"])
         cluster.kill(home)
-        problem(cluster, "transaction_unfinished", "unfinished after 5 minutes", 360)
+        until(lambda: cluster.total(other, "quorate_replication_unfinished_transaction_age_seconds") > 0)
+        assert not problems(cluster, "transaction_unfinished")
+        for name in cluster.processes:
+            orders[name].uptime_offset = FIVE_MINUTES_NS
+        problem(cluster, "transaction_unfinished", "unfinished after 5 minutes")

@@ -9,8 +9,8 @@ from urllib.parse import quote
 import pika
 import pytest
 
-from brokers import HOST, PORTS, TIMEOUT_S
 from device import Device
+from harness import HOST, TIMEOUT_S, free_port
 from sites import ALL_RIGHTS, Site
 
 NO_RIGHTS = dict.fromkeys(ALL_RIGHTS, "")
@@ -45,7 +45,7 @@ ROUTES = {
     "pause": ("delete", "PUT", "queues/{}/pause", None),
     "delete": ("delete", "DELETE", "queues/{}", None),
 }
-MQTT, PROMETHEUS = next(PORTS), next(PORTS)
+MQTT, PROMETHEUS = free_port(), free_port()
 TOKEN = "the-token-of-the-scraper"
 NUMBERS = itertools.count()
 

@@ -2,7 +2,8 @@
 
 import pytest
 
-from brokers import Broker, until
+from brokers import Broker
+from harness import until
 from sites import Site
 
 pytestmark = pytest.mark.slow

@@ -2,7 +2,7 @@
 
 import pytest
 
-from brokers import until
+from harness import until
 
 
 def logs(site):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from brokers import until
+from harness import until
 from proxy import Proxy
 from sites import Site, dashed
 

@@ -4,7 +4,8 @@ import subprocess
 
 import pytest
 
-from brokers import BINARY, HOST, PORTS, until
+from brokers import BINARY
+from harness import HOST, free_port, until
 from sites import ALL_RIGHTS, PASSWORD, Site
 
 
@@ -112,7 +113,7 @@ def test_an_import_starts_only_new_links(near):
 def test_tls_is_verified_and_the_settings_limit_hosts_and_sizes(near, new_cluster, tmp_path):
     for words in ["ca"], ["node", "n1", HOST], ["client", "guest"]:
         subprocess.run([BINARY, "certs", "--dir", tmp_path, *words], check=True, capture_output=True)
-    port = next(PORTS)
+    port = free_port()
     settings = f"""
         listen.amqps = "{HOST}:{port}"
         tls.certificate = "{tmp_path}/n1.pem"

@@ -16,7 +16,8 @@ from pathlib import Path
 import pika
 import pytest
 
-from brokers import BINARY, HOST, quorate, until
+from brokers import BINARY, quorate
+from harness import HOST, until
 from sites import PASSWORD, Site
 from test_backup import check_golden, error, moved, output
 

@@ -22,15 +22,16 @@ import pytest
 import rstream
 
 from amqp10_frames import CLOSE, frame, opening
-from brokers import HOST, PORTS, TIMEOUT_S, quorate, until
+from brokers import quorate
 from device import CONNECT, PUBLISH, SUBACK, SUBSCRIBE, text
+from harness import HOST, TIMEOUT_S, free_port, until
 from sites import ALL_RIGHTS
 
 HERE = Path(__file__).parent
 # `cargo xtask docs` writes it from the route table, and a test fails when it is out of date.
 ROUTE_TABLE = HERE / "../../docs/reference/appendix-routes.md"
 CLOSED = {"monitoring", "administrator", "backup"}
-LISTENERS = {kind: next(PORTS) for kind in ("mqtt", "stomp")}
+LISTENERS = {kind: free_port() for kind in ("mqtt", "stomp")}
 OWN, OTHER, PASSWORD = "own", "other", "tenant's"
 # Like `/metrics`, it has a total of the node for everybody, as in RabbitMQ.
 TOTAL = "GET /api/health/checks/below-node-connection-limit"
@@ -232,7 +233,7 @@ def by_commands(node):
 @pytest.fixture
 def node(new_cluster):
     with new_cluster(1, "\n".join(f'listen.{kind} = "{HOST}:{port}"' for kind, port in LISTENERS.items())) as cluster:
-        cluster.stream_port = next(PORTS)
+        cluster.stream_port = free_port()
         cluster.kill()
         config = cluster.folder / "n1.toml"
         config.write_text(config.read_text().replace('stream = "off"', f'stream = "{HOST}:{cluster.stream_port}"'))

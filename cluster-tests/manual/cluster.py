@@ -3,11 +3,11 @@
 import os
 import shutil
 import signal
-import subprocess
 import tempfile
 from pathlib import Path
 
-from report import Failure, retry, run, tail
+from harness import Node
+from report import Failure, run, tail
 from sandbox import NODE_MOUNTS
 
 CONFIG = """
@@ -39,31 +39,24 @@ SPARE_PORTS = {
 }
 
 
-class Server:
-    """A running node."""
+class Server(Node):
+    """A running node, with an empty log."""
 
     def __init__(self, command: list[str], http: int, environment: dict[str, str] | None = None) -> None:
-        self.http, self.log = http, Path.home() / f"{http}.log"
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        log = Path.home() / f"{http}.log"
+        log.unlink(missing_ok=True)
+        super().__init__(command, log, http, environment)
 
-    def wait_until_ready(self) -> None:
-        def probe() -> None:
-            if self.process.poll() is None:
-                run(["curl", "-s", f"http://127.0.0.1:{self.http}/health/ready"])
-
-        retry(probe)
-        if self.process.poll() is not None:
-            raise Failure(f"the node exited: {tail(self.log.read_text())}")
+    def wait_ready(self) -> None:
+        try:
+            super().wait_ready()
+        except AssertionError as error:
+            raise Failure(tail(str(error))) from error
 
     def pause(self) -> None:
         """Stops the process, and returns when none of its threads runs."""
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitpid(self.process.pid, os.WUNTRACED)
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
+        self.send_signal(signal.SIGSTOP)
+        os.waitpid(self.pid, os.WUNTRACED)
 
 
 class Cluster:
@@ -95,20 +88,20 @@ class Cluster:
             config.write_text(CONFIG.format(number=number, data=data, home=Path.home(), nodes=nodes, **ports))
             self.nodes[number] = Server(["quorate", "server", "--config", str(config)], 15671 + number)
         for number in numbers:
-            self.nodes[number].wait_until_ready()
+            self.nodes[number].wait_ready()
 
     def kill(self, *numbers: int) -> None:
         for number in numbers:
-            self.nodes.pop(number).kill()
+            self.nodes.pop(number).end()
 
     def start_spare(self, command: str) -> None:
         """Runs a `quorate server` command as on a new machine, in place of the previous one."""
         if self.spare is not None:
-            self.spare.kill()
+            self.spare.end()
         script = f"{NODE_MOUNTS} && cd /var/lib && exec {command}"
         environment = {**os.environ, **SPARE_PORTS, "XDG_STATE_HOME": tempfile.mkdtemp(dir=Path.home())}
         self.spare = Server(["unshare", "--mount", "sh", "-c", script], SPARE_HTTP, environment)
-        self.spare.wait_until_ready()
+        self.spare.wait_ready()
 
 
 def data_directory(number: int) -> str:

@@ -1,12 +1,12 @@
 """Runs commands, and prints one line for each result."""
 
 import subprocess
-import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
+import harness
+
 TIMEOUT_S = 120
-POLL_S = 0.2
 # How much of a failed command's output is shown, in characters.
 OUTPUT_MAX = 600
 
@@ -47,15 +47,7 @@ def run(
 
 def retry(action: Callable[[], object]) -> None:
     """Repeats an action until it succeeds. After the timeout, its last failure is raised."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while True:
-        try:
-            action()
-            return
-        except Failure:
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(POLL_S)
+    harness.retry(action, Failure)
 
 
 def check(title: str, action: Callable[[], object]) -> bool:

@@ -15,8 +15,10 @@ from urllib.request import ProxyHandler, Request, build_opener
 from processes import Outcome, Processes
 from serve import IMAGE
 
+from harness import free_port
+
 HERE = Path(__file__).parent
-PORTS = {"keystone": 18900, "placement": 18901, "nova": 18902, "others": 18903}
+PORTS = {name: free_port() for name in ("keystone", "placement", "nova", "others")}
 URLS = {name: f"http://127.0.0.1:{port}" for name, port in PORTS.items()}
 LOGIN = f"""auth_type = password
 auth_url = {URLS["keystone"]}/v3

@@ -10,6 +10,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from harness import until
+
 # The longest wait for a service: many of them start side by side.
 DEADLINE_S = 300
 
@@ -43,17 +45,15 @@ class Processes(contextlib.ExitStack):
 
     def until(self, what: str, condition: Callable[[], object]) -> None:
         """Waits for a condition, as long as all services run."""
-        deadline = time.monotonic() + DEADLINE_S
-        while time.monotonic() < deadline:
+
+        def probe() -> object:
             # Another thread may be starting a program.
             services = self.services.copy()
             if ended := [name for name, process in services.items() if process.poll() is not None]:
                 raise RuntimeError(f"{ended[0]} has ended: see {ended[0]}.log")
-            with contextlib.suppress(OSError):
-                if condition():
-                    return
-            time.sleep(0.5)
-        raise TimeoutError(f"waited {DEADLINE_S} s for {what}")
+            return condition()
+
+        until(probe, what, DEADLINE_S, ignoring=(OSError,), pause=lambda: time.sleep(0.5))
 
 
 def end(process: subprocess.Popen[bytes]) -> None:

@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from harness import free_port
 from pika import exceptions
 from pika.adapters.blocking_connection import BlockingChannel
 from support.checks import await_revocation, refused, round_trip, try_login
-from support.cluster import Cluster, free_port, make_certificates, until
+from support.cluster import Cluster, make_certificates, until
 from support.services import Authorizer
 from support.slapd import GROUPS, ODD, PEOPLE, READER, Slapd, dn, password
 

@@ -48,6 +48,12 @@ pub struct Args {
     /// Runs only the scenarios that every change must pass
     #[arg(long)]
     quick: bool,
+    /// Runs only the other scenarios
+    #[arg(long, conflicts_with = "quick")]
+    slow: bool,
+    /// Times without confirms are told, but not held against the bounds: others may use the machine meanwhile
+    #[arg(long)]
+    untimed: bool,
     /// Runs only this scenario; may be given more than once
     #[arg(long, value_name = "NAME")]
     only: Vec<String>,

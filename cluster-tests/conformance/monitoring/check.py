@@ -6,7 +6,6 @@ import json
 import math
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -19,6 +18,8 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
+
+from harness import free_port, retry
 
 HERE = Path(__file__).resolve().parent
 MONITORING = HERE.parents[2] / "docs/monitoring"
@@ -203,15 +204,11 @@ def measurements(prometheus: Prometheus, cluster: Cluster) -> Iterator[tuple[str
 
 def eventually(check: Check, deadline: float) -> str | None:
     """Repeats a check until it holds. Returns its last error after the deadline."""
-    while True:
-        try:
-            check()
-        except (Failed, OSError) as error:
-            if time.monotonic() > deadline:
-                return " ".join(str(error).split())
-            time.sleep(0.25)
-        else:
-            return None
+    try:
+        retry(check, Failed, OSError, seconds=deadline - time.monotonic())
+    except (Failed, OSError) as error:
+        return " ".join(str(error).split())
+    return None
 
 
 def report(title: str, error: str | None) -> bool:
@@ -223,11 +220,6 @@ def run(*command: str | Path) -> str | None:
     """Runs a program, and returns its output if it fails."""
     done = subprocess.run(command, cwd=MONITORING, capture_output=True, text=True, timeout=TIMEOUT_S)
     return " ".join((done.stdout + done.stderr).split()) if done.returncode else None
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
 
 
 def main() -> int:

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from brokers import HOST, PORTS, TIMEOUT_S, Broker, Cluster, quorate, until
+from brokers import Broker, Cluster, quorate
+from harness import HOST, TIMEOUT_S, free_port, until
 from sites import PASSWORD, Site
 
 ORIGIN = "https://app.example"
@@ -21,7 +22,7 @@ class Nodes(Cluster):
         self.ca = self._certificate("ca")[0]
         for name, ports in self.ports.items():
             certificate, key = self._certificate("node", name)
-            ports |= {kind: next(PORTS) for kind in listeners}
+            ports |= {kind: free_port() for kind in listeners}
             lines = [f'listen.{kind} = "{HOST}:{ports[kind]}"' for kind in listeners]
             lines += [f'listen.{kind} = "off"' for kind in ("amqps", "https", "prometheus")]
             lines += [f'tls.certificate = "{certificate}"', f'tls.key = "{key}"', f'tls.ca = "{self.ca}"']

@@ -10,7 +10,6 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use xtask::cluster::ClusterSpec;
 
 use self::{
     load::Load,
@@ -38,9 +37,9 @@ const STEPS: [(&str, Step); 5] = [
 ///
 /// # Errors
 /// When the data of an earlier run cannot be removed, or the publisher fails.
-pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
+pub fn run(root: &Path, broker: &Path, report: &mut Report) -> Result<()> {
     report.heading("the life of a cluster");
-    let mut nodes = Nodes::new(ClusterSpec::beside(root, "conformance-life", port_offset), broker)?;
+    let mut nodes = Nodes::new(&root.join("target/conformance-life"), broker)?;
     let load = nodes.start(1).and_then(|()| Load::start(nodes.uris()));
     let load = match load {
         Ok(load) => load,

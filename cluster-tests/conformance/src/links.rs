@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Result;
 use xtask::{
-    cargo, image, install, paths, python,
+    install, paths, python,
     rabbitmq::{self, RabbitMq},
     shell,
 };
@@ -18,23 +18,24 @@ use crate::{
 };
 
 const TIMEOUT: Duration = Duration::from_secs(3600);
-/// The files whose slow tests mostly wait, for half an hour together. They need no RabbitMQ, and run beside the others.
+/// The files whose slow tests mostly wait, for a quarter of an hour together. They need no RabbitMQ, and run beside the others.
 const WAITING: [&str; 2] = ["test_full_disks.py", "test_problems.py"];
-/// The offset of their ports from those of the others.
-const WAITING_PORTS: i32 = -1000;
 
 /// Runs them between two clusters of Quorate, and unless the run is quick, with all faults and RabbitMQ too.
 ///
 /// # Errors
 /// When a package or RabbitMQ cannot be installed.
-pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
+pub fn run(root: &Path, broker: &Path, report: &mut Report) -> Result<()> {
     let interpreter = python::environment(
         &paths::cache()?.join("conformance/links"),
         &["pika==1.5.2", "pytest==9.2.0", "rstream==1.1.1"],
     )?;
     let (age, zstd) = (stock_tool("age")?, stock_tool("zstd")?);
+    if shell::which("strace").is_none() {
+        install::install(&["strace"])?;
+    }
     let program = |title: &str| -> Result<Program> {
-        let mut command = pytest(&interpreter, root, title, broker, port_offset)?;
+        let mut command = pytest(&interpreter, root, title, broker)?;
         command.current_dir(root.join("cluster-tests/links")).env("AGE_BINARY", &age).env("ZSTD_BINARY", &zstd);
         Ok(Program { title: title.to_owned(), command, limit: TIMEOUT })
     };
@@ -46,11 +47,8 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     }
 
     let mut waiting = program("links-waiting")?;
-    waiting.command.args(WAITING).env("PORT_OFFSET", (i32::from(port_offset) + WAITING_PORTS).to_string());
+    waiting.command.args(WAITING);
     waiting.command.env("QUORATE_SHIM", xtask::faults::build_shim(root)?);
-    if image::is_static(broker)? {
-        waiting.command.env("QUORATE_SHIM_BINARY", cargo::binary(cargo::BROKER)?);
-    }
     let rabbitmq = RabbitMq::start(root.join("target/links-rabbitmq"), true)?;
     links.command.args(WAITING.map(|file| format!("--ignore={file}")));
     links.command.env("RABBITMQ_HTTP", &rabbitmq.http_addresses()[0]);

@@ -43,9 +43,6 @@ struct Args {
     /// Only behaviours whose name or module holds this text
     #[arg(long)]
     named: Option<String>,
-    /// Ports of the cluster that is started for the tests are the standard ones plus this
-    #[arg(long, default_value_t = 1000)]
-    port_offset: u16,
     /// Only these parts
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
@@ -57,11 +54,6 @@ struct Args {
     #[arg(long)]
     quick: bool,
 }
-
-/// The offset between the ports of the nodes with TLS and those of the other cluster.
-const SECURE_PORTS: u16 = 40;
-/// The offset between the ports of the cluster whose life is tested and those of the other cluster.
-const LIFE_PORTS: u16 = 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
@@ -122,9 +114,9 @@ fn run(args: &Args) -> Result<()> {
     let is_wanted = |part: &Part| (args.only.is_empty() || args.only.contains(part)) && !args.except.contains(part);
     let parts: Vec<Part> = Part::value_variants().iter().copied().filter(is_wanted).collect();
     let settings = auth_settings(&parts);
-    let mut spec = ClusterSpec { settings, ..ClusterSpec::beside(&root, "conformance", args.port_offset) };
+    let mut spec = ClusterSpec { settings, ..ClusterSpec::beside(&root, "conformance") };
     spec.has_stream_ports = parts.contains(&Part::Conversions) && args.old_binary.is_none();
-    // Runs with different ports may be parallel, and a failed part's logs outlast the next run of another part.
+    // Runs of different parts may be parallel, and a failed part's logs outlast the next run of another part.
     if let [only] = parts[..] {
         spec.folder.as_mut_os_string().push(format!("-{}-cluster", only.name()));
     }
@@ -232,19 +224,19 @@ impl Target<'_> {
             (Part::Suites, _) => suites::run(root, uris, report)?,
             (_, None) => report.skipped(&format!("{} needs --broker", part.name())),
             (Part::Tools, Some(broker)) => tools::run(root, broker, uris, &https[0], report)?,
-            (Part::Secure, Some(broker)) => secure::run(root, broker, args.port_offset + SECURE_PORTS, report)?,
-            (Part::Senders, Some(broker)) => senders::run(root, broker, args.port_offset + LIFE_PORTS, report)?,
-            (Part::Links, Some(broker)) => links::run(root, broker, args.port_offset, report)?,
-            (Part::Mqtt, Some(broker)) => protocols::MQTT.run(root, broker, args.port_offset, report)?,
-            (Part::Stomp, Some(broker)) => protocols::STOMP.run(root, broker, args.port_offset, report)?,
-            (Part::Zeromq, Some(broker)) => protocols::ZEROMQ.run(root, broker, args.port_offset, report)?,
-            (Part::Golden, Some(broker)) => protocols::GOLDEN.run(root, broker, args.port_offset, report)?,
+            (Part::Secure, Some(broker)) => secure::run(root, broker, report)?,
+            (Part::Senders, Some(broker)) => senders::run(root, broker, report)?,
+            (Part::Links, Some(broker)) => links::run(root, broker, report)?,
+            (Part::Mqtt, Some(broker)) => protocols::MQTT.run(root, broker, report)?,
+            (Part::Stomp, Some(broker)) => protocols::STOMP.run(root, broker, report)?,
+            (Part::Zeromq, Some(broker)) => protocols::ZEROMQ.run(root, broker, report)?,
+            (Part::Golden, Some(broker)) => protocols::GOLDEN.run(root, broker, report)?,
             (Part::Minority, Some(_)) => minority::run(cluster, report),
             (Part::PowerLoss, Some(_)) => power_loss::run(cluster, report),
             (Part::Life, Some(broker)) => {
                 // The other nodes are not needed any more, and this needs the machine's cores.
                 cluster.down()?;
-                life::run(root, broker, args.port_offset + LIFE_PORTS, report)?;
+                life::run(root, broker, report)?;
             }
         }
         Ok(())

@@ -27,12 +27,12 @@ pub(crate) struct Program {
 }
 
 /// Returns the command for a pytest suite that starts its own nodes, with their files in `target/SUITE`.
-pub(crate) fn pytest(interpreter: &Path, root: &Path, suite: &str, broker: &Path, port_offset: u16) -> Result<Command> {
+pub(crate) fn pytest(interpreter: &Path, root: &Path, suite: &str, broker: &Path) -> Result<Command> {
     let (suites, mut command) = (root.join("cluster-tests/conformance/suites"), Command::new(interpreter));
     fs::create_dir_all(root.join("target"))?;
     command.args("-B -m pytest -p pytest_lines -p no:terminal -p no:cacheprovider --capture=sys".split(' '));
     command.arg("--basetemp").arg(root.join("target").join(suite));
-    command.env("QUORATE_BINARY", fs::canonicalize(broker)?).env("PORT_OFFSET", port_offset.to_string());
+    command.env("QUORATE_BINARY", fs::canonicalize(broker)?);
     command.env("PYTHONPATH", &suites).env("SUITE", suite).env("SKIPPED", suites.join("skipped.txt"));
     Ok(command)
 }
@@ -122,17 +122,13 @@ mod tests {
 
     #[test]
     fn a_program_that_hangs_is_ended() {
-        let mut lines = Vec::new();
-        let result = follow(&mut shell("echo 'ok - a'; exec sleep 60"), Duration::from_millis(200), |line| {
-            lines.push(line.to_owned());
-        });
-        assert!(result.is_err());
-        assert_eq!(lines, ["ok - a"]);
+        let error = follow(&mut shell("exec sleep 3600"), Duration::ZERO, |_| ()).unwrap_err();
+        assert_eq!(error.to_string(), "it did not end within 0 s");
     }
 
     #[test]
     fn a_program_that_fails_without_saying_what_is_a_failure_itself() {
-        let limit = Duration::from_secs(20);
+        let limit = Duration::from_hours(1);
         assert!(follow(&mut shell("echo 'ok - a'; exit 3"), limit, |_| ()).is_err());
         assert!(follow(&mut shell("echo 'not ok - a: no'; exit 1"), limit, |_| ()).is_ok());
         let mut report = Report::default();

@@ -39,12 +39,12 @@ impl Suite {
     ///
     /// # Errors
     /// When a package for Python or Node.js cannot be installed.
-    pub fn run(self, root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
+    pub fn run(self, root: &Path, broker: &Path, report: &mut Report) -> Result<()> {
         let folder = root.join("cluster-tests").join(self.parent).join(self.folder);
         let cache = paths::cache()?.join("conformance").join(self.folder);
         let requirements = fs::read_to_string(folder.join("requirements.txt"))?;
         let interpreter = python::environment(&cache.join("venv"), &requirements.lines().collect::<Vec<_>>())?;
-        let mut command = pytest(&interpreter, root, self.folder, broker, port_offset)?;
+        let mut command = pytest(&interpreter, root, self.folder, broker)?;
         command.current_dir(&folder).args(report.is_quick().then_some(["-m", "not slow"]).into_iter().flatten());
         for (program, package) in self.programs {
             if shell::which(program).is_none()

@@ -15,7 +15,6 @@ mod rust_client;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use xtask::cluster::ClusterSpec;
 
 use self::{
     certificates::{Certificates, Login},
@@ -38,14 +37,14 @@ struct Nodes {
     stale: Node,
 }
 
-/// Runs all clients against nodes of their own, on ports from the offset on.
+/// Runs all clients against nodes of their own.
 ///
 /// # Errors
 /// When the certificates cannot be made, a node does not start, or a client's packages cannot be had.
-pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
-    let spec = ClusterSpec::beside(root, "conformance-secure", port_offset);
-    let mut certificates = Certificates::new(&spec.folder)?;
-    let nodes = Nodes::start(&spec, broker, &certificates).context("the nodes with TLS")?;
+pub fn run(root: &Path, broker: &Path, report: &mut Report) -> Result<()> {
+    let folder = root.join("target/conformance-secure");
+    let mut certificates = Certificates::new(&folder)?;
+    let nodes = Nodes::start(&folder, broker, &certificates).context("the nodes with TLS")?;
     let mut clients = Vec::new();
     for (title, command) in crate::stock::secure(root)? {
         match command {
@@ -90,12 +89,12 @@ fn listener(node: &Node, certificates: &Certificates) -> Listener {
 }
 
 impl Nodes {
-    fn start(spec: &ClusterSpec, broker: &Path, certificates: &Certificates) -> Result<Self> {
+    fn start(folder: &Path, broker: &Path, certificates: &Certificates) -> Result<Self> {
         let settings = |certificate: &str, asked: &str| certificates.settings(certificate, asked);
-        let mut open = Node::spawn(spec, 1, broker, &settings("node", "requested"))?;
-        let mut strict = Node::spawn(spec, 2, broker, &settings("node", "required"))?;
-        let mut stale = Node::spawn(spec, 3, broker, &settings("stale", "requested"))?;
-        for node in [&mut open, &mut strict, &mut stale] {
+        let open = Node::spawn(folder, "node1", broker, &settings("node", "requested"))?;
+        let strict = Node::spawn(folder, "node2", broker, &settings("node", "required"))?;
+        let stale = Node::spawn(folder, "node3", broker, &settings("stale", "requested"))?;
+        for node in [&open, &strict, &stale] {
             node.wait()?;
         }
         for user in certificates.users() {

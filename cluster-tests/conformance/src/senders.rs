@@ -23,11 +23,11 @@ const LIMIT: Duration = Duration::from_secs(1200);
 ///
 /// # Errors
 /// When a package cannot be installed, or nodes cannot be stopped.
-pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
+pub fn run(root: &Path, broker: &Path, report: &mut Report) -> Result<()> {
     let (package, suites) = (root.join("clients/python"), root.join("cluster-tests/conformance/suites"));
     let (interpreter, _lock) = python::client_environment(root)?;
     report.heading("senders");
-    let cluster = Cluster::new(ClusterSpec::beside(root, "audit", port_offset));
+    let cluster = Cluster::new(ClusterSpec::beside(root, "audit"));
     report.record("a stored message that was altered on one node is found", audit(&cluster, broker));
     cluster.down()?;
     let mut command = Command::new(interpreter);

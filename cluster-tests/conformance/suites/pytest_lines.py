@@ -40,7 +40,9 @@ def pytest_collectreport(report):
 def pytest_runtest_logreport(report):
     name = report.nodeid.split("/")[-1]
     if report.skipped:
-        say(f"skipped - {name}: {report.longrepr[2].removeprefix('Skipped: ')}")
+        # Our own tests skip only for lack of something, and the runner counts such lines.
+        is_lacking = "QUORATE_BINARY" in os.environ and report.nodeid not in skip_list()
+        say(f"skipped{':' if is_lacking else ' -'} {name}: {report.longrepr[2].removeprefix('Skipped: ')}")
     elif report.failed:
         where = "" if report.when == "call" else f" ({report.when})"
         say(f"not ok - {name}{where}: {last_line(report)}")

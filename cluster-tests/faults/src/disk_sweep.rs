@@ -62,7 +62,7 @@ pub(crate) fn run(cells: &[Cell], setting: &Setting) -> usize {
         return 0;
     }
     println!("\nS18-sweep each kind of file is damaged in each way: {} cells", cells.len());
-    // The nodes of the last scenario still run.
+    // The last scenario's networks and disks are still there.
     world::sweep(&setting.world);
     let began = Instant::now();
     let backlogs = RIGS.map(|(nodes, disks, _)| {

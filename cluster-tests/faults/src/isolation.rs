@@ -4,6 +4,14 @@
 //! each with a `client` of one protocol. `subscribers`, `senders` and `state` have the behaviours of S38, the last
 //! beside heavy `workers`. `quotas` has S39.
 //! This file checks what all cells share, with a `probe` as the bystander and a watch on the nodes' `memory`.
+//!
+//! The broker may slow, refuse or disconnect the offender. A cell fails if:
+//!
+//! - the bystander gets an error, is blocked by an alarm, or in a timed run waits more than 1 s for a confirm;
+//! - a node's resident memory exceeds the watermark by a quarter;
+//! - a node still lists anything of the offender 15 s after it has gone. Publishers end with a TCP reset, since a FIN
+//!   would wait behind their unread data;
+//! - the offender achieves too little for a test.
 
 mod cell;
 mod client;
@@ -45,7 +53,7 @@ pub(crate) fn run(cells: &[Cell], setting: &Setting) -> usize {
         return 0;
     }
     println!("\nS38, S39 isolation and quotas: {} cells", cells.len());
-    // The nodes of the last scenario still run.
+    // The last scenario's networks and disks are still there.
     world::sweep(&setting.world);
     let began = Instant::now();
     let (mut spare, mut passed) = (None, 0);

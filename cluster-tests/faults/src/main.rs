@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::{Context, Result};
 use clap::Parser;
-use faults::{Tour, disk_sweep, isolation, run, scenario, secure};
+use faults::{Shard, Tour, disk_sweep, isolation, run, scenario, secure, slot};
 use xtask::paths;
 
 /// Faults of networks, disks and processes under load
@@ -32,6 +32,15 @@ struct Args {
     /// Only the scenarios that every change must pass
     #[arg(long)]
     quick: bool,
+    /// Only the other scenarios
+    #[arg(long, conflicts_with = "quick")]
+    slow: bool,
+    /// Only cells that cover the disk sweep's dimensions pairwise, and each protocol and behaviour of S38; the seed chooses them
+    #[arg(long)]
+    sample: bool,
+    /// Only this part of the chosen scenarios; the others can run beside it
+    #[arg(long, default_value = "1/1")]
+    shard: Shard,
     /// What is by chance comes from this
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -77,14 +86,17 @@ fn start(args: Args) -> Result<bool> {
         println!("\n* is among those that every change must pass");
         return Ok(true);
     }
+    slot::claim()?;
     let tour = Tour {
         binary: args.broker.context("which broker?")?,
         shim: args.shim.context("which library?")?,
         old_binary: args.old_binary,
-        folder: paths::root()?.join("target/faults"),
+        folder: paths::root()?.join(slot::folder("target/faults")),
         scenarios: args.scenario,
         except: args.except,
-        is_quick: args.quick,
+        is_quick: (args.quick || args.slow).then_some(args.quick),
+        is_sample: args.sample,
+        shard: args.shard,
         seed: args.seed,
         faults_for: Duration::from_secs(args.seconds),
         is_timed: !args.untimed,

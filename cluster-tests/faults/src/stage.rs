@@ -271,7 +271,6 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
         shim: scenario.shimmed.then(|| setting.shim.clone()),
         settings: scenario.settings,
         variables: scenario.variables,
-        port_offset: 0,
         old_binary: setting.old_binary.clone(),
     };
     let world = World::build(&setting.world, &setting.binary, shape, setting.seed)?;

@@ -3,6 +3,7 @@
 use std::{
     fs,
     path::{Path, PathBuf},
+    str::FromStr,
     thread,
     time::Duration,
 };
@@ -11,9 +12,9 @@ use anyhow::{Context, Result, ensure};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    disk_sweep, isolation, report,
+    cover, disk_sweep, isolation, report,
     scenario::ALL,
-    secure,
+    secure, slot,
     stage::{self, Outcome, Setting},
     world,
 };
@@ -40,14 +41,42 @@ pub struct Tour {
     pub scenarios: Vec<String>,
     /// Leaves out the scenarios that are named in the same way.
     pub except: Vec<String>,
-    /// Runs only the scenarios that every change must pass.
-    pub is_quick: bool,
+    /// Runs only the scenarios that every change must pass, or with `false` only the others.
+    pub is_quick: Option<bool>,
+    /// Runs only a sample of the chosen cells, which the seed determines.
+    pub is_sample: bool,
+    /// The part of the chosen scenarios that this run takes.
+    pub shard: Shard,
     /// The seed of everything that happens by chance.
     pub seed: u64,
     /// How long each scenario makes faults.
     pub faults_for: Duration,
     /// Whether times without confirms that are longer than their bounds are findings.
     pub is_timed: bool,
+}
+
+/// One of several equal parts, written as `2/3`.
+#[derive(Clone, Copy, Debug)]
+pub struct Shard {
+    number: usize,
+    count: usize,
+}
+
+impl FromStr for Shard {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        let (number, count) = text.split_once('/').context("write it as 2/3")?;
+        let (number, count) = (number.parse()?, count.parse()?);
+        ensure!((1..=count).contains(&number), "the parts are numbered 1 to {count}");
+        Ok(Shard { number, count })
+    }
+}
+
+impl Shard {
+    fn of<T>(self, all: Vec<T>) -> Vec<T> {
+        all.into_iter().skip(self.number - 1).step_by(self.count).collect()
+    }
 }
 
 /// Removes what is left of nodes however the run ends, short of SIGKILL: then the next run does it.
@@ -64,19 +93,20 @@ impl Drop for Cleaner {
 /// and nothing wrong was found.
 ///
 /// # Errors
-/// When no scenario has such a name, another run is under way on this machine, or a run fails in a way that says
-/// nothing about the broker.
+/// When no scenario has such a name, or a run fails in a way that says nothing about the broker.
 pub fn run(tour: &Tour) -> Result<bool> {
     let chosen = ALL.iter().filter(|scenario| is_chosen(tour, scenario.id, scenario.is_quick)).collect::<Vec<_>>();
     let mut cells = disk_sweep::cells();
     cells.retain(|cell| is_chosen(tour, &cell.to_string(), cell.is_quick()));
     let mut tenant_cells = isolation::cells();
     tenant_cells.retain(|cell| cell.names().iter().any(|name| is_chosen(tour, name, false)));
+    if tour.is_sample {
+        cells = cover::sample(&cells, tour.seed, disk_sweep::Cell::features);
+        tenant_cells = cover::sample(&tenant_cells, tour.seed, isolation::Cell::features);
+    }
+    let (chosen, cells, mut tenant_cells) = (tour.shard.of(chosen), tour.shard.of(cells), tour.shard.of(tenant_cells));
     ensure!(chosen.len() + cells.len() + tenant_cells.len() > 0, "no scenario is called so; see --list");
     fs::create_dir_all(&tour.folder)?;
-    // Two runs at once would share names of networks, and each would sweep away the other.
-    let lock = fs::File::create(std::env::temp_dir().join("quorate-faults.lock"))?;
-    lock.try_lock().context("another run is under way on this machine")?;
     let place = place(&tour.folder);
     let cleaner = Cleaner(place.clone());
     clean_on_signals(&place)?;
@@ -129,14 +159,14 @@ pub fn run(tour: &Tour) -> Result<bool> {
 fn is_chosen(tour: &Tour, id: &str, is_quick: bool) -> bool {
     let matches = |name: &String| id.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'));
     let is_named = tour.scenarios.is_empty() || tour.scenarios.iter().any(matches);
-    is_named && !tour.except.iter().any(matches) && (is_quick || !tour.is_quick)
+    is_named && !tour.except.iter().any(matches) && tour.is_quick.is_none_or(|wanted| wanted == is_quick)
 }
 
 fn place(folder: &Path) -> PathBuf {
     let df = std::process::Command::new("df").args(["-B1", "--output=avail", IN_MEMORY]).output();
     let room = df.ok().and_then(|df| String::from_utf8(df.stdout).ok()?.lines().nth(1)?.trim().parse::<u64>().ok());
     if room.is_some_and(|room| room >= IN_MEMORY_ROOM) {
-        Path::new(IN_MEMORY).join("quorate-faults")
+        Path::new(IN_MEMORY).join(slot::folder("quorate-faults"))
     } else {
         folder.join("world")
     }
@@ -196,4 +226,16 @@ fn clean_on_signals(place: &Path) -> Result<()> {
         }
     })?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shards_have_each_scenario_once() {
+        let part = |text: &str| text.parse::<Shard>().map(|shard| shard.of(vec![1, 2, 3, 4]));
+        assert_eq!(["1/3", "2/3", "3/3"].map(|text| part(text).unwrap()), [vec![1, 4], vec![2], vec![3]]);
+        assert!(["0/3", "4/3", "1/0", "3"].into_iter().all(|text| part(text).is_err()));
+    }
 }

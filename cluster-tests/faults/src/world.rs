@@ -1,7 +1,7 @@
 //! The nodes of a run, each with a network and a disk of its own where the machine allows that, and all faults that can
 //! happen to them.
 //!
-//! Names are fixed, so that whatever an earlier run left behind, however it ended, is found and removed by the next.
+//! Names are fixed within a [slot](crate::slot), so that whatever an earlier run left behind, however it ended, is found and removed by the next.
 
 mod damage;
 pub mod disk;
@@ -9,7 +9,6 @@ mod members;
 pub mod net;
 mod node;
 pub(crate) mod peer_tls;
-mod ports;
 pub mod proxy;
 mod restored;
 pub mod shim;
@@ -19,11 +18,10 @@ use std::{
     net::SocketAddr,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
-    thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use self::{
@@ -44,8 +42,6 @@ const READY_TIME_MAX: Duration = Duration::from_secs(60);
 const KILL_TIME_MAX: Duration = Duration::from_secs(20);
 /// How long a node may take to stop by itself.
 const STOP_TIME_MAX: Duration = Duration::from_secs(40);
-/// The pause between two looks at what is waited for.
-const POLL: Duration = Duration::from_millis(20);
 /// The size of a node's file system: as small as one may be with default settings. Unit: MiB.
 const DISK_MIB: u64 = 1024;
 
@@ -71,8 +67,6 @@ pub struct Shape {
     pub settings: &'static str,
     /// Further settings of the nodes.
     pub variables: Variables,
-    /// The number that is added to the nodes' ports, so that several worlds without networks can run at once.
-    pub port_offset: u16,
     /// The version that nodes have until they are upgraded; `None` if they have the tested one from the start.
     pub old_binary: Option<PathBuf>,
 }
@@ -135,8 +129,6 @@ impl World {
         let mut nodes = (1..=shape.nodes).map(|number| Node::new(folder, first, number, &shape)).collect::<Vec<_>>();
         if has_network {
             net::create(shape.nodes)?;
-        } else {
-            nodes.iter().try_for_each(|node| ports::wait_free(&node.peer))?;
         }
         let peers = nodes.iter().map(|node| (node.name(), node.peer.clone())).collect::<Vec<_>>();
         for node in &mut nodes {
@@ -173,7 +165,7 @@ impl World {
             for to in self.all().into_iter().filter(|to| *to != from) {
                 let target = self.node(to).peer.clone();
                 let seed = seed ^ u64::try_from(from * 8 + to)?;
-                let port = proxy::start(net::HOST_ADDRESS, target, self.delay.clone(), seed)?;
+                let port = proxy::start(&net::address(net::HOST), target, self.delay.clone(), seed)?;
                 self.detours[from - 1].push((to, port));
             }
         }
@@ -268,17 +260,12 @@ impl World {
     /// # Errors
     /// When one ends, or is not ready in time; the error has the end of its log.
     pub fn wait_ready(&self, numbers: &[usize], limit: Duration) -> Result<()> {
-        let deadline = Instant::now() + limit;
-        for number in numbers {
-            while !self.api(*number).is_ready() {
-                if self.node(*number).pid().is_none() {
-                    bail!("node{number} ended{}", self.node(*number).log_tail());
-                }
-                ensure!(Instant::now() < deadline, "node{number} is not ready{}", self.node(*number).log_tail());
-                thread::sleep(POLL);
-            }
-        }
-        Ok(())
+        numbers.iter().try_for_each(|number| {
+            self.node(*number).process()?.until(limit, || {
+                ensure!(self.api(*number).is_ready(), "node{number} is not ready");
+                Ok(())
+            })
+        })
     }
 
     /// Starts nodes and waits until they can be used.
@@ -344,14 +331,7 @@ impl World {
     }
 
     fn gone(&self, numbers: &[usize], limit: Duration) -> Result<()> {
-        let deadline = Instant::now() + limit;
-        for number in numbers {
-            while self.node(*number).pid().is_some() {
-                ensure!(Instant::now() < deadline, "node{number} does not go");
-                thread::sleep(POLL);
-            }
-        }
-        Ok(())
+        numbers.iter().try_for_each(|number| self.node(*number).process()?.wait_ended(limit).map(drop))
     }
 
     /// Waits until a node has ended by itself.

@@ -6,8 +6,9 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from brokers import GUEST, HOST, TIMEOUT_S, Broker, Cluster
+from brokers import GUEST, Broker, Cluster
 from differential.compare import Difference
+from harness import HOST, TIMEOUT_S
 
 
 class Scrape:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pika
 
-from brokers import until
+from harness import until
 
 QUEUES = ["classic", "quorum"]
 

@@ -14,11 +14,11 @@ pub(crate) const VARIABLE: &str = "QUORATE_FAULTS_SHIM";
 const FILE_BYTES: u64 = 4096;
 const TEXT_BYTES: usize = 256;
 /// The places of the fields of the library's `Sweep`. Unit: bytes.
-const FAIL_AT: u64 = 64;
-const SCOPE: u64 = 72;
-const FAILURES: u64 = 88;
-const REACHED: u64 = 96;
-const FOLDER: u64 = 104;
+const FAIL_AT: u64 = 72;
+const SCOPE: u64 = 80;
+const FAILURES: u64 = 96;
+const REACHED: u64 = 104;
+const FOLDER: u64 = 112;
 const FAILED_OPERATION: u64 = FOLDER + 256;
 const FAILED_PATH: u64 = FAILED_OPERATION + 256;
 

@@ -44,9 +44,6 @@ struct Args {
     /// Only each fourth operation, and of the lasting faults only that of its kind
     #[arg(long)]
     quick: bool,
-    /// The first of three ports for the node that writes the data
-    #[arg(long, default_value_t = 24_610)]
-    port: u16,
     /// Where the files go; a file system in memory is fastest
     #[arg(long, default_value = "/dev/shm")]
     folder: PathBuf,
@@ -88,7 +85,7 @@ fn sweep_all(args: &Args, disk: &Disk) -> Result<bool> {
     let names: Vec<&str> = names.filter(|name| name.starts_with(&args.only)).collect();
     ensure!(!names.is_empty(), "no subject begins with '{}'", args.only);
     let choice = if args.quick { QUICK } else { FULL };
-    let broker = Broker::new(&args.broker, args.port);
+    let broker = Broker::new(&args.broker);
     let (mut cells, mut wrong) = (0, 0);
     for name in names {
         let tally = sweep::run(name, &*subject(name, &broker, disk.folder())?, disk, choice)?;

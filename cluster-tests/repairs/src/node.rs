@@ -3,12 +3,12 @@
 use std::{
     cell::OnceCell,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::{Command, Stdio},
+    time::Duration,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
+use harness::{Process, free_address};
 use serde_json::{Value, json};
 use ureq::{Agent, http::Request};
 
@@ -20,21 +20,17 @@ pub(crate) const MESSAGES: usize = 3 * MESSAGES_PER_RUN;
 /// The login `guest`, `guest`.
 const LOGIN: &str = "Basic Z3Vlc3Q6Z3Vlc3Q=";
 const DEADLINE: Duration = Duration::from_secs(120);
-const POLL: Duration = Duration::from_millis(50);
 
 pub(crate) struct Broker {
     binary: PathBuf,
-    /// The ports for AMQP, HTTP and peers begin here.
-    port: u16,
+    /// For AMQP, HTTP and peers.
+    addresses: [String; 3],
     data: OnceCell<Files>,
 }
 
-/// A node, which is killed when this is dropped.
-struct Running(Child);
-
 impl Broker {
-    pub(crate) fn new(binary: &Path, port: u16) -> Self {
-        Broker { binary: binary.to_owned(), port, data: OnceCell::new() }
+    pub(crate) fn new(binary: &Path) -> Self {
+        Broker { binary: binary.to_owned(), addresses: [(); 3].map(|()| free_address()), data: OnceCell::new() }
     }
 
     pub(crate) fn command(&self, words: &[&str]) -> Command {
@@ -46,8 +42,8 @@ impl Broker {
     /// Prepares a command that takes the node's settings.
     pub(crate) fn for_node(&self, subcommand: &str, data: &Path) -> Command {
         let mut command = self.command(&[subcommand, "--name", "node", "--storage-memory-mb", "32"]);
-        for (flag, port) in ["--amqp", "--http", "--peer"].into_iter().zip(self.port..) {
-            command.arg(flag).arg(format!("127.0.0.1:{port}"));
+        for (flag, address) in ["--amqp", "--http", "--peer"].into_iter().zip(&self.addresses) {
+            command.arg(flag).arg(address);
         }
         command.env("QUORATE_LISTEN_PROMETHEUS", "off").env("QUORATE_CLUSTER_SHARDS", "2");
         command.arg("--data-dir").arg(data);
@@ -76,30 +72,20 @@ impl Broker {
         self.data.get_or_init(|| files).write(data)
     }
 
-    fn start(&self, data: &Path) -> Result<Running> {
-        let mut command = self.for_node("server", data);
-        let mut node = Running(command.args(["--log", "error"]).spawn().context("cannot start the broker")?);
-        let began = Instant::now();
+    fn start(&self, data: &Path) -> Result<Process> {
+        let log = tempfile::NamedTempFile::new()?;
+        let node = Process::spawn(&mut self.for_node("server", data), log.path())?;
         let ask = |path| self.request("GET", path, &Value::Null);
-        while let Err(error) = ask("/health/ready").and_then(|()| ask("/api/whoami")) {
-            ensure!(node.0.try_wait()?.is_none() && began.elapsed() < DEADLINE, "the node is not ready: {error:#}");
-            thread::sleep(POLL);
-        }
+        node.until(DEADLINE, || ask("/health/ready").and_then(|()| ask("/api/whoami")))?;
         Ok(node)
     }
 
     fn request(&self, method: &str, path: &str, body: &Value) -> Result<()> {
         let agent = Agent::from(Agent::config_builder().proxy(None).timeout_global(Some(DEADLINE)).build());
-        let request = Request::builder().method(method).uri(format!("http://127.0.0.1:{}{path}", self.port + 1));
+        let request = Request::builder().method(method).uri(format!("http://{}{path}", self.addresses[1]));
         let request = request.header("authorization", LOGIN).header("content-type", "application/json");
         let answer =
             if body.is_null() { agent.run(request.body(())?) } else { agent.run(request.body(body.to_string())?) };
         answer.map(drop).with_context(|| format!("{method} {path}"))
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.0.kill().and_then(|()| self.0.wait()).expect("the node is a child of this process");
     }
 }

@@ -1,4 +1,4 @@
-//! A library between a node and its kernel, which makes the node's wall clock wrong, its syncs slow or failing,
+//! A library between a node and its kernel, which makes the node's clocks jump, its syncs slow or failing,
 //! one of its files unreadable, or any one file operation fail.
 //!
 //! It is loaded before the C library (`LD_PRELOAD`) and takes the place of `clock_gettime`, `time`, `fsync`, `fdatasync`,
@@ -51,6 +51,9 @@ pub struct Orders {
     pub failed_reads: AtomicU64,
     /// The `errno` of those reads; zero for EIO.
     pub read_error: AtomicU64,
+    /// How far the node's monotonic clock is ahead of the kernel's. It must never shrink. A wait that the kernel ends at an absolute
+    /// time lasts that much longer; those of tokio and parking_lot do not. Unit: nanoseconds.
+    pub uptime_offset: AtomicI64,
     /// Which file operations below a folder fail.
     pub sweep: Sweep,
 }
@@ -99,7 +102,7 @@ fn next(name: &CStr, found: &AtomicUsize) -> usize {
     address
 }
 
-/// Tells a time as `clock_gettime(2)` does, with the wall clock shifted by [`Orders::clock_offset`].
+/// Tells a time as `clock_gettime(2)` does, shifted by [`Orders::clock_offset`] or [`Orders::uptime_offset`].
 ///
 /// # Safety
 /// As there: `time` must be a place for a `timespec`.
@@ -113,11 +116,15 @@ pub unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) ->
     // SAFETY: the caller's promise.
     let result = unsafe { real(clock, time) };
     if result == 0
-        && matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE)
         && let Some(orders) = orders()
     {
+        let offset = match clock {
+            libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE => &orders.clock_offset,
+            libc::CLOCK_MONOTONIC => &orders.uptime_offset,
+            _ => return result,
+        };
         // SAFETY: the caller's promise, and the kernel has just written to it.
-        shift(unsafe { &mut *time }, orders.clock_offset.load(Relaxed));
+        shift(unsafe { &mut *time }, offset.load(Relaxed));
     }
     result
 }

@@ -127,9 +127,9 @@ fn progress(count: u64, failed: usize, elapsed: Duration) {
 }
 
 fn one(args: &BatchArgs, seed: u64) -> Result<Ended> {
-    let (mut is_ok, mut text) = process(args, seed)?;
+    let (mut is_ok, mut text) = process(seed, args.mutation)?;
     if args.twice {
-        let (_, again) = process(args, seed)?;
+        let (_, again) = process(seed, args.mutation)?;
         if again != text {
             is_ok = false;
             text = format!("seed {seed}: VIOLATION the same seed ran in two ways\n{text}{again}");
@@ -139,11 +139,11 @@ fn one(args: &BatchArgs, seed: u64) -> Result<Ended> {
 }
 
 /// Runs a seed in a process; returns whether it succeeded, and what it printed.
-fn process(args: &BatchArgs, seed: u64) -> Result<(bool, String)> {
+pub(crate) fn process(seed: u64, mutation: Option<InjectedBug>) -> Result<(bool, String)> {
     let program = std::env::current_exe().context("this program has no path")?;
     let mut command = Command::new(program);
     command.args(["run", "--seed", &seed.to_string()]).stdin(Stdio::null());
-    if let Some(mutation) = args.mutation {
+    if let Some(mutation) = mutation {
         command.args(["--mutation", &mutation.name()]);
     }
     let output = command.output().context("a seed's process could not be started")?;

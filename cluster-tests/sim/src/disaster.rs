@@ -1,4 +1,7 @@
 //! The messages of a run with a disaster, and those of them that have to arrive all the same.
+//!
+//! All that are confirmed after the loss must arrive, and so must the backlogs as far as a survivor's log had them. If
+//! no committed entry was lost, all must.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The deliberate bugs. Each must be caught by its own invariant, with the seed that `docs/dev/TESTING.md` lists.
+//! The deliberate bugs. Each must be caught by its own invariant, with its seed in [`named_seeds`](crate::named_seeds).
 
 use std::sync::atomic::Ordering;
 

@@ -25,6 +25,7 @@ mod links;
 mod message_groups;
 mod moves;
 mod mqtt;
+mod named_seeds;
 mod net;
 mod network;
 mod node;
@@ -44,7 +45,7 @@ mod world;
 use std::{process::ExitCode, thread};
 
 use anyhow::{Result, anyhow};
-use clap::{Parser, ValueEnum};
+use clap::Parser;
 
 use crate::injected_bug::InjectedBug;
 
@@ -69,7 +70,9 @@ enum Command {
     },
     /// Many seeds, side by side
     Batch(batch::BatchArgs),
-    /// Names the injected bugs, each with the invariant that must catch it
+    /// The named seeds of each family, and those that have met a fault
+    Named,
+    /// Checks that each injected bug is caught by its invariant
     Mutations,
     /// Counts how traffic and memory grow with nodes and queues
     Scale(scale::ScaleArgs),
@@ -83,10 +86,8 @@ fn main() -> ExitCode {
         Command::Batch(args) => batch::run(&args),
         Command::Scale(args) => scale::run(&args).map(|()| true),
         Command::Costs => scale::costs::check(),
-        Command::Mutations => {
-            InjectedBug::value_variants().iter().for_each(|bug| println!("{} {}", bug.name(), bug.invariant().name()));
-            Ok(true)
-        }
+        Command::Named => named_seeds::run(),
+        Command::Mutations => named_seeds::catch_bugs(),
     };
     match done {
         Ok(true) => ExitCode::SUCCESS,

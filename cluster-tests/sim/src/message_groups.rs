@@ -1,4 +1,11 @@
 //! The queues, keys and selectors of the seeds with message groups. A message's key and colour follow from its identity.
+//!
+//! - At a delivery, each earlier message of the group is acknowledged or with the same consumer, apart from deliveries
+//!   that may have been in flight at a requeue, and seeds in which the only good copies are away. A message is earlier
+//!   if the same channel published it before, or if it was confirmed before the other was published.
+//! - No other consumer holds a message of the group, unless one of the two is on a disturbed node.
+//! - A message matches its consumer's selector, and after the faults two complementary selectors empty the queues.
+//! - A restored backup has each confirmed, unacknowledged message once. Nothing is consumed from it.
 
 use types::{FieldTable, FieldValue};
 

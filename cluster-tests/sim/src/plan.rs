@@ -1,5 +1,20 @@
 //! Draws from a seed what happens in its run: how many nodes there are, which queues and clients, and which faults
 //! when.
+//!
+//! Some of the ordinary seeds check more:
+//!
+//! - Every eighth sends bursts to 16 to 96 queues. Every sixteenth does so without faults: nothing may be refused, and
+//!   bystanders get confirms within a second.
+//! - 3 and 11 (mod 16) have syncs of up to 3 s and round trips of 200 ms. Every group must continue within 5 s plus six
+//!   syncs.
+//! - 7 (mod 16) reverts a disk, which must be detected. In no seed may an intact disk be taken for one.
+//! - 12 and 14 (mod 16) have shovels and a federated exchange. A message arrives only once if a shovel's ends are
+//!   local, and in 14, which has no failures, in its publisher's order.
+//! - 15 (mod 16) stalls a disk for 28 s, which all nodes must report.
+//! - 21 (mod 32) keeps the only good copies of some bodies away for 38 s. In no seed may they be reported as lost
+//!   within 30 s.
+//! - 1 (mod 4) requeues 300 messages at once, and 1 (mod 3) has clients of AMQP 1.0.
+//! - Every fifth has two streams. Every tenth begins in the previous data format, and switches during the faults.
 
 mod bank;
 mod damage;

@@ -2,54 +2,39 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[path = "support/ports.rs"]
-mod ports;
-
 use std::{
     fs,
     io::{Read, Write},
     net::TcpStream,
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::Output,
+    time::Duration,
 };
 
+use anyhow::ensure;
+use harness::{Node, Process};
 use tempfile::TempDir;
-
-use self::ports::reserve_port;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 /// Longest start of a node, on a machine that is busy with other tests.
-const DEADLINE: Duration = Duration::from_secs(60);
-/// How often to look.
-const LOOK: Duration = Duration::from_millis(50);
-
-/// Where one node listens and lives.
-struct Place {
-    name: String,
-    ports: [u16; 4],
-    data: PathBuf,
-}
+const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Nodes of one cluster, which all have the same file.
 struct Nodes {
+    running: Vec<Process>,
     folder: TempDir,
-    places: Vec<Place>,
-    running: Vec<Child>,
+    places: Vec<Node>,
+    /// The address of each for MQTT.
+    mqtt: Vec<String>,
     strict: bool,
 }
 
 impl Nodes {
     fn new(count: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let place = |at| Place {
-            name: format!("node{at}"),
-            ports: [(); 4].map(|()| reserve_port()),
-            data: folder.path().join(format!("data{at}")),
-        };
-        let places = (0..count).map(place).collect();
-        Nodes { folder, places, running: Vec::new(), strict: false }
+        let place = |at| (Node::new(folder.path(), &format!("node{at}")), harness::free_address());
+        let (places, mqtt) = (0..count).map(place).unzip();
+        Nodes { running: Vec::new(), folder, places, mqtt, strict: false }
     }
 
     fn file(&self) -> PathBuf {
@@ -60,78 +45,46 @@ impl Nodes {
         fs::write(self.file(), content).unwrap();
     }
 
-    fn command(&self, at: usize) -> Command {
-        let here = |port: u16| format!("127.0.0.1:{port}");
-        let place = &self.places[at];
-        let [amqp, http, peer, mqtt] = place.ports;
-        let nodes: Vec<String> =
-            self.places.iter().map(|place| format!("{}={}", place.name, here(place.ports[2]))).collect();
-        let mut command = Command::new(BINARY);
-        command.arg("server").arg("--definitions-file").arg(self.file()).arg("--data-dir").arg(&place.data);
-        command.env("XDG_STATE_HOME", self.folder.path());
-        command.args(["--name", &place.name, "--cluster-nodes", &nodes.join(",")]);
-        command.args([
-            "--amqp",
-            &here(amqp),
-            "--http",
-            &here(http),
-            "--peer",
-            &here(peer),
-            "--listen-mqtt",
-            &here(mqtt),
-        ]);
-        command.env("QUORATE_STORAGE_MEMORY_MB", "64").env("QUORATE_DEFINITIONS_STRICT", self.strict.to_string());
-        command
-    }
-
-    fn log(&self, at: usize) -> PathBuf {
-        self.folder.path().join(format!("log{at}"))
+    /// Starts a node with an empty log.
+    fn spawn(&self, at: usize) -> Process {
+        let (place, founders) = (&self.places[at], Node::founders(&self.places));
+        let definitions = format!("[definitions]\nfile = {:?}\nstrict = {}\n", self.file(), self.strict);
+        place
+            .configure(&format!("mqtt = {:?}\n{founders}{definitions}[storage]\nmemory_mb = 64\n", self.mqtt[at]))
+            .unwrap();
+        fs::write(place.log_file(), "").unwrap();
+        place.spawn(BINARY).unwrap()
     }
 
     /// Starts all, and waits until each takes clients.
     fn start(&mut self) {
-        for at in 0..self.places.len() {
-            let log = fs::File::create(self.log(at)).unwrap();
-            self.running.push(self.command(at).stdout(Stdio::null()).stderr(log).spawn().unwrap());
-        }
-        for at in 0..self.places.len() {
-            let since = Instant::now();
-            while !self.logged(at).contains("node started") {
-                assert!(since.elapsed() < DEADLINE, "node {at} has not started: {}", self.logged(at));
-                thread::sleep(LOOK);
-            }
+        self.running = (0..self.places.len()).map(|at| self.spawn(at)).collect();
+        for node in &self.running {
+            let has_started = || {
+                ensure!(node.log().contains("node started"), "it has not started");
+                Ok(())
+            };
+            node.until(DEADLINE, has_started).unwrap();
         }
     }
 
     fn stop(&mut self) {
-        for mut node in self.running.drain(..) {
-            node.kill().unwrap();
-            node.wait().unwrap();
-        }
+        self.running.clear();
     }
 
     fn logged(&self, at: usize) -> String {
-        fs::read_to_string(self.log(at)).unwrap()
+        fs::read_to_string(self.places[at].log_file()).unwrap()
     }
 
     fn ctl(&self, at: usize, words: &[&str]) -> String {
-        let Place { ports: [_, http, ..], data, .. } = &self.places[at];
-        let node = format!("http://127.0.0.1:{http}");
-        let mut command = Command::new(BINARY);
-        command.args(["ctl", "--node", &node, "--format", "tabs", "--data-dir"]).arg(data).args(words);
-        let Output { status, stdout, stderr } = command.output().unwrap();
+        let mut command = self.places[at].ctl(BINARY);
+        let Output { status, stdout, stderr } = command.args(["--format", "tabs"]).args(words).output().unwrap();
         assert!(status.success(), "{words:?}: {}", String::from_utf8_lossy(&stderr));
         String::from_utf8(stdout).unwrap()
     }
 
     fn has_queue(&self, at: usize, name: &str) -> bool {
         self.ctl(at, &["queues", "list"]).lines().any(|line| line.split('\t').any(|field| field == name))
-    }
-}
-
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        self.stop();
     }
 }
 
@@ -144,18 +97,9 @@ fn queues(names: &[&str], max_length: u32) -> String {
 
 /// How the start of a single node ends that cannot be.
 fn failed_start(nodes: &Nodes) -> String {
-    let mut child = nodes.command(0).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-    let since = Instant::now();
-    while child.try_wait().unwrap().is_none() {
-        if since.elapsed() > DEADLINE {
-            child.kill().unwrap();
-        }
-        thread::sleep(LOOK);
-    }
-    let output = child.wait_with_output().unwrap();
-    assert_eq!(output.status.code(), Some(1));
-    let said = String::from_utf8(output.stderr).unwrap();
-    said.lines().last().unwrap_or_default().to_owned()
+    let node = nodes.spawn(0);
+    assert_eq!(node.wait_ended(DEADLINE).unwrap().code(), Some(1));
+    node.log().lines().last().unwrap_or_default().to_owned()
 }
 
 fn path(path: &Path) -> String {
@@ -239,7 +183,7 @@ fn a_strict_node_does_not_start_when_an_item_is_refused() {
     nodes.write(PARTLY_GOOD);
     let said = failed_start(&nodes);
     assert!(said.contains(&path(&nodes.file())) && said.contains("queues[0]: 'name' is missing"), "{said}");
-    assert!(!nodes.places[0].data.exists(), "the node has not begun to be");
+    assert!(!nodes.places[0].data_dir().exists(), "the node has not begun to be");
     nodes.write(&PARTLY_GOOD.replace(r#"{"vhost": "/"},"#, ""));
     let said = failed_start(&nodes);
     assert!(said.contains(&path(&nodes.file())) && said.contains("queue 'events' in vhost '/'"), "{said}");
@@ -258,7 +202,7 @@ fn the_state_queue_of_mqtt_is_not_exported() {
     let mut nodes = Nodes::new(1);
     nodes.write(&queues(&["jobs"], 1));
     nodes.start();
-    let (mut client, mut connack) = (TcpStream::connect(("127.0.0.1", nodes.places[0].ports[3])).unwrap(), [0; 4]);
+    let (mut client, mut connack) = (TcpStream::connect(&nodes.mqtt[0]).unwrap(), [0; 4]);
     client.set_read_timeout(Some(DEADLINE)).unwrap();
     client.write_all(b"\x10\x1B\0\x04MQTT\x04\xC2\0\0\0\x01c\0\x05guest\0\x05guest").unwrap();
     client.read_exact(&mut connack).unwrap();

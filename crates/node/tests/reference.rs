@@ -2,29 +2,19 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[path = "support/ports.rs"]
-mod ports;
-
 use std::{
     collections::BTreeMap,
     io::{Read, Write},
     net::TcpStream,
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use tempfile::TempDir;
 
-use self::ports::reserve_port;
-
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 const HTTP_API: &str = include_str!("../../../docs/reference/appendix-routes.md");
 const METRICS: &str = include_str!("../../../docs/reference/metrics.md");
 const ALERTS: &str = include_str!("../../../docs/monitoring/alerts.yaml");
-/// Longest start of a node, on a machine that is busy with other tests.
-const DEADLINE: Duration = Duration::from_secs(60);
 /// Something for every route: what one does not know, it passes over.
 const BODY: &str = r#"{"users": [], "value": 1, "name": "x", "node": "x", "type": "direct", "exchange": "x", "configure": "", "write": "",
     "read": "", "pattern": "x", "definition": {}, "tags": "", "memory_high_watermark": 0.4, "vhost": "/", "kind": "queue",
@@ -56,25 +46,19 @@ const ACCESS: [(&str, &[&str], &[&str]); 9] = [
 
 /// A node alone, with [`USERS`].
 struct Node {
-    folder: TempDir,
-    http: String,
-    process: Child,
+    place: harness::Node,
+    _process: harness::Process,
+    _folder: TempDir,
 }
 
 impl Node {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let [amqp, http, peer] = [(); 3].map(|()| format!("127.0.0.1:{}", reserve_port()));
-        let mut command = Command::new(BINARY);
-        command.args(["server", "--amqp", &amqp, "--http", &http, "--peer", &peer, "--storage-memory-mb", "64"]);
-        command.env("XDG_STATE_HOME", folder.path());
-        let command = command.arg("--data-dir").arg(folder.path()).stdout(Stdio::null()).stderr(Stdio::null());
-        let node = Node { process: command.spawn().unwrap(), folder, http };
-        let start = Instant::now();
-        while node.ask("GET", "/health/ready", "").is_none_or(|(status, _)| status != 200) {
-            assert!(start.elapsed() < DEADLINE, "the node does not start");
-            thread::sleep(Duration::from_millis(50));
-        }
+        let place = harness::Node::new(folder.path(), "node");
+        place.configure("[storage]\nmemory_mb = 64\n").unwrap();
+        let process = place.spawn(BINARY).unwrap();
+        place.wait_ready(&process).unwrap();
+        let node = Node { place, _process: process, _folder: folder };
         for (name, tags, has_permissions) in USERS {
             node.ctl(&["users", "add", name, "secret", "--tags", tags]);
             if has_permissions {
@@ -85,15 +69,13 @@ impl Node {
     }
 
     fn ctl(&self, words: &[&str]) {
-        let mut command = Command::new(BINARY);
-        command.args(["ctl", "--node", &self.http, "--data-dir"]).arg(self.folder.path()).args(words);
-        let output = command.output().unwrap();
+        let output = self.place.ctl(BINARY).args(words).output().unwrap();
         assert!(output.status.success(), "{words:?}: {output:?}");
     }
 
     /// Status and body as that user gets them, or without a login; `None` when nobody listens.
     fn ask(&self, method: &str, path: &str, user: &str) -> Option<(u16, String)> {
-        let mut stream = TcpStream::connect(&self.http).ok()?;
+        let mut stream = TcpStream::connect(&self.place.http).ok()?;
         let login = match user {
             "" => String::new(),
             name => format!("authorization: Basic {}\r\n", STANDARD.encode(format!("{name}:secret"))),
@@ -106,13 +88,6 @@ impl Node {
         let answer = String::from_utf8_lossy(&answer);
         let (head, body) = answer.split_once("\r\n\r\n")?;
         Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.process.kill().ok();
-        self.process.wait().ok();
     }
 }
 

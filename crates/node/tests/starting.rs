@@ -2,91 +2,54 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[path = "support/ports.rs"]
-mod ports;
-
 use std::{
-    fs::{self, File},
     io::{Read, Write},
     net::TcpStream,
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    path::Path,
+    process::Command,
+    time::Duration,
 };
 
+use anyhow::ensure;
+use harness::{Node, Process};
 use tempfile::TempDir;
-
-use self::ports::reserve_port;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 /// Longest start of a node, on a machine that is busy with other tests.
-const DEADLINE: Duration = Duration::from_secs(60);
-/// How often to look.
-const LOOK: Duration = Duration::from_millis(50);
+const DEADLINE: Duration = Duration::from_secs(120);
 
-/// The nodes of a cluster, each with its ports (AMQP, HTTP, peers), none of them started.
+/// The nodes of a cluster, none of them started.
 struct Cluster {
     folder: TempDir,
-    ports: Vec<[u16; 3]>,
-}
-
-/// A process that ends with the test.
-struct Running {
-    process: Child,
-    log: PathBuf,
+    nodes: Vec<Node>,
 }
 
 impl Cluster {
-    fn new(nodes: usize) -> Self {
-        let ports = (0..nodes).map(|_| [(); 3].map(|()| reserve_port())).collect();
-        Cluster { folder: tempfile::tempdir().unwrap(), ports }
+    fn new(count: usize) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let nodes = (0..count).map(|node| Node::new(folder.path(), &format!("node{node}"))).collect();
+        Cluster { folder, nodes }
     }
 
-    fn data_dir(&self, node: usize) -> PathBuf {
-        self.folder.path().join(format!("data{node}"))
+    fn start(&self, node: usize) -> Process {
+        self.run(node, &mut self.server(node))
     }
 
-    fn arguments(&self, node: usize) -> Vec<String> {
-        let here = |port: u16| format!("127.0.0.1:{port}");
-        let peers = self.ports.iter().enumerate().map(|(node, ports)| format!("node{node}={}", here(ports[2])));
-        let peers: Vec<String> = peers.collect();
-        let [amqp, http, peer] = self.ports[node].map(here);
-        let data_dir = self.data_dir(node).display().to_string();
-        [
-            ("--name", format!("node{node}")),
-            ("--data-dir", data_dir),
-            ("--amqp", amqp),
-            ("--http", http),
-            ("--peer", peer),
-            ("--cluster-nodes", peers.join(",")),
-            ("--storage-memory-mb", "64".to_owned()),
-        ]
-        .into_iter()
-        .flat_map(|(name, value)| [name.to_owned(), value])
-        .collect()
+    fn server(&self, node: usize) -> Command {
+        self.nodes[node].command(BINARY, "server")
     }
 
-    fn start(&self, node: usize) -> Running {
-        self.run(node, Command::new(BINARY).arg("server"))
-    }
-
-    fn run(&self, node: usize, command: &mut Command) -> Running {
+    /// Each run has a log of its own.
+    fn run(&self, node: usize, command: &mut Command) -> Process {
+        self.nodes[node].configure(&(Node::founders(&self.nodes) + "[storage]\nmemory_mb = 64\n")).unwrap();
         let log =
             (0..).map(|run| self.folder.path().join(format!("log{node}.{run}"))).find(|log| !log.exists()).unwrap();
-        command.env("XDG_STATE_HOME", self.folder.path());
-        let process = command.args(self.arguments(node)).stdout(Stdio::null()).stderr(File::create(&log).unwrap());
-        Running { process: process.spawn().unwrap(), log }
+        Process::spawn(command, &log).unwrap()
     }
 
     /// Status and body; `None` when nobody listens.
     fn get(&self, node: usize, path: &str) -> Option<(u16, String)> {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.ports[node][1])).ok()?;
-        stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n").as_bytes()).ok()?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).ok()?;
-        let (head, body) = answer.split_once("\r\n\r\n")?;
-        Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
+        harness::http::get(&self.nodes[node].http, path).ok()
     }
 
     fn wait_until_ready(&self, node: usize) {
@@ -95,7 +58,7 @@ impl Cluster {
 
     /// Sends a request as `guest`, which must succeed, and returns the body of its answer.
     fn api(&self, node: usize, request: &str) -> String {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.ports[node][1])).unwrap();
+        let mut stream = TcpStream::connect(&self.nodes[node].http).unwrap();
         write!(stream, "{request} HTTP/1.0\r\nauthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n\r\n").unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).unwrap();
@@ -105,42 +68,19 @@ impl Cluster {
 
     /// Whether it was done, and what was said.
     fn ctl(&self, node: usize, words: &[&str]) -> (bool, String) {
-        let mut command = Command::new(BINARY);
-        command.args(["ctl", "--node", &format!("http://127.0.0.1:{}", self.ports[node][1])]);
-        let output = command.arg("--data-dir").arg(self.data_dir(node)).args(words).output().unwrap();
+        let output = self.nodes[node].ctl(BINARY).args(words).output().unwrap();
         (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
-    }
-}
-
-impl Running {
-    fn logged(&self) -> String {
-        fs::read_to_string(&self.log).unwrap()
-    }
-
-    fn kill(&mut self) {
-        self.process.kill().unwrap();
-        self.process.wait().unwrap();
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.process.kill().ok();
-        self.process.wait().ok();
     }
 }
 
 /// Looks until it is as wanted.
 fn wait<T: std::fmt::Debug>(look: impl Fn() -> T, is_wanted: impl Fn(&T) -> bool) -> T {
-    let start = Instant::now();
-    loop {
+    let attempt = || {
         let seen = look();
-        if is_wanted(&seen) {
-            return seen;
-        }
-        assert!(start.elapsed() < DEADLINE, "still {seen:?}");
-        thread::sleep(LOOK);
-    }
+        ensure!(is_wanted(&seen), "still {seen:?}");
+        Ok(seen)
+    };
+    harness::until(DEADLINE, attempt).unwrap()
 }
 
 #[test]
@@ -151,7 +91,7 @@ fn a_node_that_waits_for_others_lives_and_says_whom_it_waits_for() {
     };
     // First to found the cluster, then, with a disk that knows it, for a majority.
     for _ in 0..2 {
-        let mut first = cluster.start(0);
+        let first = cluster.start(0);
         wait(|| cluster.get(0, "/health/ready"), names_others);
         assert_eq!(cluster.get(0, "/health/live").unwrap().0, 200);
         let (_, said) = cluster.ctl(0, &["cluster", "status"]);
@@ -160,7 +100,7 @@ fn a_node_that_waits_for_others_lives_and_says_whom_it_waits_for() {
         (0..3).for_each(|node| cluster.wait_until_ready(node));
         assert!(cluster.ctl(0, &["cluster", "status"]).0);
         drop(others);
-        first.kill();
+        drop(first);
     }
 }
 
@@ -179,43 +119,43 @@ fn everything_but_health_and_metrics_is_refused_while_a_node_starts() {
 #[test]
 fn a_node_waits_until_its_predecessor_has_ended() {
     let cluster = Cluster::new(1);
-    let mut predecessor = cluster.start(0);
+    let predecessor = cluster.start(0);
     cluster.wait_until_ready(0);
     let successor = cluster.start(0);
-    wait(|| successor.logged(), |log| log.contains("in use by another process"));
-    predecessor.kill();
-    wait(|| successor.logged(), |log| log.contains("node started"));
+    wait(|| successor.log(), |log| log.contains("in use by another process"));
+    drop(predecessor);
+    wait(|| successor.log(), |log| log.contains("node started"));
     cluster.wait_until_ready(0);
 }
 
 #[test]
 fn a_data_directory_is_waited_for_like_an_address() {
     let mut cluster = Cluster::new(1);
-    let mut predecessor = cluster.start(0);
+    let predecessor = cluster.start(0);
     cluster.wait_until_ready(0);
-    let elsewhere = Cluster::new(1);
-    cluster.ports = elsewhere.ports;
+    cluster.nodes[0] = Node::new(cluster.folder.path(), "node0");
     let successor = cluster.start(0);
     let waiting = wait(
         || cluster.get(0, "/health/ready"),
         |answer| answer.as_ref().is_some_and(|(_, body)| body.contains("in use")),
     );
     assert!(waiting.unwrap().1.contains("data directory"));
-    predecessor.kill();
+    drop(predecessor);
     // It was founded with other addresses, which is fine for a node alone.
-    wait(|| successor.logged(), |log| log.contains("node started"));
+    wait(|| successor.log(), |log| log.contains("node started"));
 }
 
 #[test]
 fn a_node_that_may_open_few_files_turns_clients_away_and_goes_on() {
     let cluster = Cluster::new(1);
-    let limited = format!("ulimit -n 256 && exec {BINARY} server \"$@\"");
-    let node = cluster.run(0, Command::new("sh").args(["-c", &limited, "sh"]));
+    let mut limited = Command::new("sh");
+    limited.args(["-c", "ulimit -n 256 && exec \"$@\"", "sh", BINARY]);
+    let node = cluster.run(0, &mut cluster.nodes[0].wrapped(limited, "server"));
     cluster.wait_until_ready(0);
-    assert!(node.logged().contains("fewer clients than listen.connections_max"), "{}", node.logged());
+    assert!(node.log().contains("fewer clients than listen.connections_max"), "{}", node.log());
     // The system completes a connection before the node accepts it, so the log may lag behind any number of them.
-    let _clients = Vec::from_iter((0..300).map(|_| TcpStream::connect(("127.0.0.1", cluster.ports[0][0])).unwrap()));
-    wait(|| node.logged(), |log| log.contains("new clients are rejected"));
+    let _clients = Vec::from_iter((0..300).map(|_| TcpStream::connect(&cluster.nodes[0].amqp).unwrap()));
+    wait(|| node.log(), |log| log.contains("new clients are rejected"));
     for number in 0..20 {
         let (done, said) = cluster.ctl(0, &["queues", "declare", &format!("q{number}")]);
         assert!(done, "{said}");
@@ -234,9 +174,9 @@ fn the_command_line_the_log_the_api_and_the_metrics_name_the_build_whatever_the_
     assert_eq!(String::from_utf8(printed).unwrap(), format!("quorate {version} ({commit})\n"));
 
     let cluster = Cluster::new(1);
-    let node = cluster.run(0, Command::new(BINARY).args(["server", "--product-version", "7.0"]));
+    let node = cluster.run(0, cluster.server(0).args(["--product-version", "7.0"]));
     cluster.wait_until_ready(0);
-    let log = node.logged();
+    let log = node.log();
     assert!(log.lines().next().unwrap().ends_with(&format!("version=\"{version}\" commit=\"{commit}\"")), "{log}");
     for request in ["GET /api/overview", "GET /api/nodes/node0"] {
         let document: serde_json::Value = serde_json::from_str(&cluster.api(0, request)).unwrap();
@@ -252,15 +192,19 @@ fn the_command_line_the_log_the_api_and_the_metrics_name_the_build_whatever_the_
 #[test]
 fn a_leftover_hold_of_the_settings_stops_the_node_with_the_cure() {
     let cluster = Cluster::new(1);
-    let mut node = cluster.run(0, Command::new(BINARY).arg("server").env("QUORATE_CLUSTER_HOLD_UPGRADE", "true"));
-    assert!(!node.process.wait().unwrap().success());
-    assert!(node.logged().contains("`quorate ctl upgrade hold`") && !cluster.data_dir(0).exists(), "{}", node.logged());
+    let node = cluster.run(0, cluster.server(0).env("QUORATE_CLUSTER_HOLD_UPGRADE", "true"));
+    assert!(!node.wait_ended(DEADLINE).unwrap().success());
+    assert!(
+        node.log().contains("`quorate ctl upgrade hold`") && !cluster.nodes[0].data_dir().exists(),
+        "{}",
+        node.log()
+    );
 }
 
 #[test]
 fn a_cluster_that_records_no_senders_has_the_latest_format() {
     let cluster = Cluster::new(1);
-    let _node = cluster.run(0, Command::new(BINARY).args(["server", "--senders-record=false"]));
+    let _node = cluster.run(0, cluster.server(0).args(["--senders-record=false"]));
     cluster.wait_until_ready(0);
     assert!(cluster.api(0, "GET /metrics").contains("\nquorate_storage_data_format 6\n"));
     assert!(!cluster.api(0, "GET /.well-known/jwks.json").contains("kid"));

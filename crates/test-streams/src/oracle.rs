@@ -1,4 +1,11 @@
 //! Checks all that the clients of one stream observe, whatever their protocol.
+//!
+//! - Every confirmed message is in the stream once, in its publisher's order. All readers find the same message at an
+//!   offset, and skip none. Retention may drop messages, but must keep as much as its limit requires.
+//! - A publishing id is at least the last confirmed one, and at most the last one sent.
+//! - A stored offset that was read back is not lost, though a late write from a broken connection may replace it.
+//! - A consumer group has at most one active member, and only that one gets messages, unless one of the two is on a
+//!   node that was cut off or is stopping.
 
 mod group;
 mod messages;

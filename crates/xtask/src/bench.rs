@@ -46,15 +46,13 @@ use self::{
 };
 use crate::{
     cargo,
-    cluster::{BENCH_PORT_OFFSET as PORT_OFFSET, Cluster, ClusterSpec, NODES},
+    cluster::{Cluster, ClusterSpec, NODES},
     image, paths,
     rabbitmq::RabbitMq,
 };
 
 /// The value of `--against` that has the task start the other broker.
 const RABBITMQ: &str = "rabbitmq";
-/// The offset of the ports of the cluster that runs `--against-binary`.
-const OTHER_PORT_OFFSET: u16 = PORT_OFFSET + 20;
 
 /// What to measure, and against what.
 #[derive(Clone, Debug, clap::Args)]
@@ -206,9 +204,8 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     if args.senders {
         return senders::run(&root, &binary, args, &series.iter().map(|one| one.work).collect::<Vec<_>>());
     }
-    let [cluster, other] = [("bench", PORT_OFFSET), ("bench-other", OTHER_PORT_OFFSET)].map(|(name, offset)| {
-        Cluster::new(ClusterSpec { cores: args.cores, ..ClusterSpec::beside(&root, name, offset) })
-    });
+    let [cluster, other] = ["bench", "bench-other"]
+        .map(|name| Cluster::new(ClusterSpec { cores: args.cores, ..cluster_spec(&root, name) }));
     let mut comparison = String::new();
     let result = compare(&cluster, &other, &binary, args, &mut series, &mut comparison)
         .and_then(|()| other.clean())
@@ -222,6 +219,11 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     println!("\n{}", table::render(&series, &comparison));
     result?;
     if args.write { page::write(&root, &series, &comparison) } else { Ok(()) }
+}
+
+/// Returns the cluster for loads of AMQP and of the stream protocol.
+fn cluster_spec(root: &Path, name: &str) -> ClusterSpec {
+    ClusterSpec { has_stream_ports: true, ..ClusterSpec::beside(root, name) }
 }
 
 /// Stops a cluster, and deletes it unless its logs have a failure to explain.

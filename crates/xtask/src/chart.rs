@@ -42,19 +42,9 @@ pub fn run(args: &ChartArgs) -> Result<()> {
     shell::run(&mut tests(&root, &["pods"])?)
 }
 
-/// Runs the part that every change must pass, with the binaries that are built: all renderings, and some scenarios with
-/// pods.
-///
-/// # Errors
-/// When a test fails.
-pub fn bounded(root: &Path) -> Result<()> {
-    with_helm(root, &["render"])?;
-    with_helm(root, &["pods", "--quick"])
-}
-
 /// Makes the image of a static broker, and upgrades the last release to it on a real kubelet.
 pub(crate) fn on_kubelet(root: &Path, broker: &Path) -> Result<()> {
-    let Some(old) = released::broker(root, released::LAST, Build::Optimised)? else { return Ok(()) };
+    let Some(old) = released::broker(root, released::LAST, Build::Unoptimised)? else { return Ok(()) };
     let (folder, arch) = (paths::target()?.join("chart-image"), env::consts::ARCH);
     shell::quiet(image::packaging(root, "image", broker, &folder)?.args(["--arch", arch]))?;
     let image = folder.join(format!("quorate-{}-{arch}.tar", env!("CARGO_PKG_VERSION")));

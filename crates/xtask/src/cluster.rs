@@ -14,23 +14,18 @@ use std::{
     io::ErrorKind,
     net::TcpListener,
     path::Path,
-    process::Command,
-    thread,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
+use harness::log_tail;
 
-pub(crate) use self::spec::BENCH_PORT_OFFSET;
 pub use self::{
     command::{ClusterCommand, run},
     file::{ClusterFile, NodeEntry},
-    spec::{ClusterSpec, NODES, NodeSpec},
+    spec::{ClusterSpec, NODES},
 };
-use crate::{http, process, shell};
-
-/// The variable that names the parent of a node's state directory. Unlike `node.state_dir`, earlier releases ignore it.
-pub const STATE_HOME: &str = "XDG_STATE_HOME";
+use crate::{process, shell};
 
 /// How long nodes may take until they are ready. Founding takes well below a second; replaying a long log takes longer.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,10 +33,6 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a killed process may take to vanish.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause between two looks at a node that is to become ready.
-const POLL: Duration = Duration::from_millis(50);
-/// Lines of a log that are shown when a node does not become ready.
-const LOG_TAIL_LINES: usize = 25;
 
 /// A local cluster, running or not.
 #[derive(Clone, Debug)]
@@ -108,7 +99,7 @@ impl Cluster {
     pub fn give_binary(&self, number: usize, binary: &Path) -> Result<()> {
         let node = self.spec.node(number);
         fs::create_dir_all(&node.folder).with_context(|| format!("cannot make {}", node.folder.display()))?;
-        fs::copy(binary, node.own_binary()).with_context(|| format!("cannot copy {}", binary.display()))?;
+        fs::copy(binary, self.spec.own_binary(number)).with_context(|| format!("cannot copy {}", binary.display()))?;
         Ok(())
     }
 
@@ -211,7 +202,7 @@ impl Cluster {
 
     /// Asks a node over HTTP whether it is ready for clients.
     pub fn is_ready(&self, number: usize) -> bool {
-        http::get(&self.spec.node(number).http, "/health/ready").is_ok_and(|(status, _)| status == 200)
+        self.spec.node(number).is_ready()
     }
 
     /// A node of a new cluster first forgets the one that was in this folder before.
@@ -226,18 +217,12 @@ impl Cluster {
         fs::create_dir_all(&node.folder).with_context(|| format!("cannot make {}", node.folder.display()))?;
         let text = if is_secure { self.spec.secure_config(number) } else { self.spec.config(number) };
         fs::write(node.config_file(), text)?;
-        let own = node.own_binary();
+        let own = self.spec.own_binary(number);
         let binary = if own.exists() { own } else { self.spec.binary() };
-        let quorate = |subcommand: &str| {
-            let mut command = Command::new(&binary);
-            command.args([subcommand, "--config"]).arg(node.config_file());
-            command.envs(self.spec.has_own_state.then_some((STATE_HOME, self.spec.folder.join("state"))));
-            command
-        };
-        if is_new && !self.spec.has_own_state {
-            shell::capture(&mut quorate("reset"))?;
+        if is_new && node.state_home.is_none() {
+            shell::capture(&mut node.command(&binary, "reset"))?;
         }
-        let pid = process::spawn_detached(&mut quorate("server"), &node.log_file())?;
+        let pid = process::spawn_detached(&mut node.command(&binary, "server"), &node.log_file())?;
         self.record(number, Some(pid))
     }
 
@@ -271,39 +256,19 @@ impl Cluster {
 
     fn wait_ready(&self, numbers: &[usize]) -> Result<()> {
         let begin = Instant::now();
-        let mut waiting = numbers.to_vec();
-        while !waiting.is_empty() {
-            for number in &waiting {
-                if self.pid(*number)?.is_none() {
-                    self.record(*number, None)?;
-                    bail!("node{number} ended{}", self.log_tail(*number));
+        let tail = |number| log_tail(&self.spec.node(number).log_file());
+        for &number in numbers {
+            let ready = harness::until(READY_TIMEOUT, || {
+                // The others would wait for it.
+                if let Some(&ended) = numbers.iter().find(|number| matches!(self.pid(**number), Ok(None))) {
+                    return Ok(self.record(ended, None).and(Err(anyhow!("node{ended} ended; {}", tail(ended)))));
                 }
-            }
-            let (ready, rest): (Vec<_>, Vec<_>) = waiting.into_iter().partition(|number| self.is_ready(*number));
-            for number in ready {
-                println!("node{number} is ready after {:.1} s", begin.elapsed().as_secs_f64());
-            }
-            waiting = rest;
-            if let Some(number) = waiting.first() {
-                let late = begin.elapsed() > READY_TIMEOUT;
-                ensure!(
-                    !late,
-                    "node{number} is not ready after {} s{}",
-                    READY_TIMEOUT.as_secs(),
-                    self.log_tail(*number)
-                );
-                thread::sleep(POLL);
-            }
+                ensure!(self.is_ready(number), "node{number} is not ready; {}", tail(number));
+                Ok(Ok(()))
+            });
+            ready??;
+            println!("node{number} is ready after {:.1} s", begin.elapsed().as_secs_f64());
         }
         Ok(())
-    }
-
-    fn log_tail(&self, number: usize) -> String {
-        let file = self.spec.node(number).log_file();
-        let log = fs::read(&file).unwrap_or_default();
-        let log = String::from_utf8_lossy(&log);
-        let lines = log.lines().collect::<Vec<_>>();
-        let tail = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
-        format!("; the end of {}:\n{}", file.display(), tail.join("\n"))
     }
 }

@@ -17,12 +17,8 @@ use crate::{cargo, paths, shell};
 pub const MANIFEST: &str = "cluster-tests/fuzz/Cargo.toml";
 const BINARIES: &str = "cluster-tests/fuzz/fuzz_targets";
 const CORPUS: &str = "cluster-tests/fuzz/corpus";
-/// How long each target runs in `cargo xtask test --full`. Unit: seconds.
-const TEST_SECONDS: u64 = 10;
-/// The seed of the tests, always the same: a change must not fail for a bug that was there before it.
-const TEST_SEED: u32 = 1;
-/// The seed that makes libFuzzer draw one of its own.
-const BY_CHANCE: u32 = 0;
+/// How long each target runs by default. Unit: seconds.
+const SECONDS: u64 = 10;
 /// The longest input that libFuzzer makes; longer ones find nothing more. Unit: bytes.
 const INPUT_BYTES_MAX: u32 = 4096;
 /// How long one input may take before that counts as a finding. Unit: seconds.
@@ -48,11 +44,17 @@ pub struct FuzzArgs {
     /// One target (the files of cluster-tests/fuzz/fuzz_targets); all, one after the other, when none is named
     target: Option<String>,
     /// How long each runs
-    #[arg(long, default_value_t = 10)]
+    #[arg(long, default_value_t = SECONDS)]
     seconds: u64,
     /// Run the target on this file alone
     #[arg(long, requires = "target")]
     input: Option<PathBuf>,
+}
+
+impl Default for FuzzArgs {
+    fn default() -> Self {
+        FuzzArgs { target: None, seconds: SECONDS, input: None }
+    }
 }
 
 /// Runs the targets that the command line names.
@@ -72,22 +74,12 @@ pub fn run(args: &FuzzArgs) -> Result<()> {
     if let (Some(input), [target]) = (&args.input, targets.as_slice()) {
         return shell::run(fuzzer.target(target).arg(input));
     }
-    fuzzer.run(&root, &targets, &paths::cache()?.join("fuzz").join("corpus"), args.seconds, BY_CHANCE)
+    fuzzer.run(&root, &targets, &paths::cache()?.join("fuzz").join("corpus"), args.seconds)
 }
 
-/// Runs libFuzzer for some seconds on each target, from the same start on every machine. The corpora are replayed by
-/// the unit tests.
-///
-/// # Errors
-/// When the build fails, or an input breaks a target.
-pub fn bounded(root: &Path) -> Result<()> {
-    let targets = targets(root)?;
-    let fuzzer = Fuzzer::build(root, &targets)?;
-    let found = paths::cache()?.join("fuzz").join("bounded");
-    if found.exists() {
-        fs::remove_dir_all(&found).with_context(|| format!("cannot remove {}", found.display()))?;
-    }
-    fuzzer.run(root, &targets, &found, TEST_SECONDS, TEST_SEED)
+/// Compiles all targets.
+pub(crate) fn build(root: &Path) -> Result<()> {
+    Fuzzer::build(root, &targets(root)?).map(drop)
 }
 
 /// The names of all targets.
@@ -126,9 +118,8 @@ impl Fuzzer {
         command
     }
 
-    /// Runs each target for some seconds, beginning with libFuzzer's `seed`. New inputs go to a folder per target below
-    /// `found`.
-    fn run(&self, root: &Path, targets: &[String], found: &Path, seconds: u64, seed: u32) -> Result<()> {
+    /// Runs each target for some seconds, with a seed that libFuzzer draws. New inputs go to a folder per target below `found`.
+    fn run(&self, root: &Path, targets: &[String], found: &Path, seconds: u64) -> Result<()> {
         let mut broken = Vec::new();
         for target in targets {
             let folder = found.join(target);
@@ -139,7 +130,7 @@ impl Fuzzer {
             let mut command = self.target(target);
             command.arg(format!("-artifact_prefix={}/", crashes.display()));
             let limits = [format!("-max_total_time={seconds}"), format!("-max_len={INPUT_BYTES_MAX}")];
-            command.args(limits).arg(format!("-seed={seed}"));
+            command.args(limits);
             let output = command.arg(&folder).arg(root.join(CORPUS).join(target)).output();
             let output = output.with_context(|| format!("cannot run the target {target}"))?;
             let text = String::from_utf8_lossy(&output.stderr);

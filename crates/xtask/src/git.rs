@@ -66,9 +66,11 @@ pub(crate) fn working_tree(root: &Path) -> Result<String> {
     Ok(tree?.trim().to_owned())
 }
 
-/// Lists the names and hashes of these files and folders in a tree.
-pub(crate) fn entries(root: &Path, tree: &str, paths: &[&str]) -> Result<String> {
-    shell::capture(git(root).args(["ls-tree", tree, "--"]).args(paths))
+/// Returns the mode and the hash of each file in a tree, by its path.
+pub(crate) fn files(root: &Path, tree: &str) -> Result<BTreeMap<String, String>> {
+    let listing = shell::capture(git(root).args(["ls-tree", "-r", "-z", tree]))?;
+    let entries = listing.split_terminator('\0').filter_map(|entry| entry.split_once('\t'));
+    Ok(entries.map(|(hash, path)| (path.to_owned(), hash.to_owned())).collect())
 }
 
 fn git(root: &Path) -> Command {

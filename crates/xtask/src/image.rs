@@ -114,8 +114,7 @@ pub fn busybox_in(package: &Path) -> Result<PathBuf> {
 }
 
 /// Builds the broker for a processor as a program that needs no library of the system it runs on; returns the path of a
-/// copy without symbols. They are beside it in `quorate.debug`. `has_pgo` asks for profile-guided optimisation, which is
-/// skipped with a message where this machine cannot do it.
+/// copy without symbols. They are beside it in `quorate.debug`. `has_pgo` asks for profile-guided optimisation.
 ///
 /// # Errors
 /// When the build or the training fails, or this machine cannot build for that processor.
@@ -210,10 +209,7 @@ pub fn packaging(root: &Path, what: &str, binary: &Path, to: &Path) -> Result<Co
 }
 
 /// Returns whether a program for Linux loads no shared libraries.
-///
-/// # Errors
-/// When the file cannot be read.
-pub fn is_static(program: &Path) -> Result<bool> {
+fn is_static(program: &Path) -> Result<bool> {
     let content = fs::read(program).with_context(|| format!("cannot read {}", program.display()))?;
     Ok(!names_a_loader(&content))
 }

@@ -27,6 +27,7 @@ const PYTHON_FOLDERS: &[&str] = &[
     "cluster-tests/conformance/python/conversions",
     "cluster-tests/containers",
     "cluster-tests/golden",
+    "cluster-tests/harness",
     "cluster-tests/installers",
     "cluster-tests/links",
     "cluster-tests/manual",

@@ -26,6 +26,8 @@ enum Task {
     Release(release::ReleaseArgs),
     /// Everything a change must pass; with --full, everything a release must pass
     Test(test::TestArgs),
+    /// For a given time, the tests that a release has no room for, with new seeds; a later run continues
+    Long(test::long::LongArgs),
     /// Formatting, lints, tidiness, documentation; changes nothing
     Verify,
     /// Writes generated code, formats, applies what clippy suggests
@@ -61,7 +63,8 @@ fn main() -> ExitCode {
         Task::Image(args) => image::run(&args),
         Task::Package(args) => package::run(&args),
         Task::Release(args) => release::run(&args),
-        Task::Test(args) => test::run_with(&args),
+        Task::Test(args) => test::run(&args),
+        Task::Long(args) => test::long::run(&args),
         Task::Verify => verify::run(),
         Task::Fix => fix::run(),
         Task::Docs => docs::run(),

@@ -16,8 +16,6 @@ use crate::{
     install, paths, python, shell,
 };
 
-/// The offset of the cluster's ports from the standard ones.
-const PORT_OFFSET: u16 = 3200;
 /// The default number of nova-compute processes.
 const COMPUTES: u8 = 3;
 
@@ -56,7 +54,7 @@ pub(crate) fn run_on(binary: &Path, args: OpenStackArgs) -> Result<()> {
         // This package starts no service.
         install::install(&["mariadb-server-core"])?;
     }
-    let cluster = Cluster::new(ClusterSpec::beside(&root, "openstack", PORT_OFFSET));
+    let cluster = Cluster::new(ClusterSpec::beside(&root, "openstack"));
     cluster.clean()?;
     cluster.up(binary)?;
     let mut command = Command::new(python);

@@ -23,6 +23,13 @@ pub struct PackageArgs {
     to: Option<PathBuf>,
 }
 
+impl PackageArgs {
+    /// Returns the defaults, but without profile-guided optimisation.
+    pub(crate) fn without_pgo() -> Self {
+        PackageArgs { pgo: PgoArgs { no_pgo: true }, ..PackageArgs::default() }
+    }
+}
+
 /// Builds the static binary and makes the packages of it.
 ///
 /// # Errors

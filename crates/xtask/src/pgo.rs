@@ -23,29 +23,24 @@ use crate::{bench, shell};
 pub(crate) struct PgoArgs {
     /// Build once, without profile-guided optimisation: in half the time, but the broker is slower
     #[arg(long)]
-    no_pgo: bool,
-    /// The default; scripts for 0.4.0 pass it
-    #[arg(long, hide = true, conflicts_with = "no_pgo")]
-    pgo: bool,
+    pub(crate) no_pgo: bool,
 }
 
 impl PgoArgs {
     /// Returns whether the build is optimised with a profile.
     pub(crate) fn is_wanted(self) -> bool {
-        self.pgo || !self.no_pgo
+        !self.no_pgo
     }
 }
 
 /// Builds the broker for a CPU architecture with a profile of its own training, and returns its path. `build` compiles it with one
-/// more flag for all crates. If no profile can be made on this machine, the reason is printed, and the broker is built without one.
+/// more flag for all crates. A broker for another CPU cannot be trained, and is built without a profile.
 pub(crate) fn build(root: &Path, arch: &str, build: impl Fn(Option<&Rustflag>) -> Result<PathBuf>) -> Result<PathBuf> {
-    let profdata = match tool(root, arch) {
-        Ok(profdata) => profdata,
-        Err(why) => {
-            println!("skipped - profile-guided optimisation: {why:#}");
-            return build(None);
-        }
-    };
+    if arch != env::consts::ARCH {
+        println!("a broker for {arch} cannot be trained on {}, so it is built without a profile", env::consts::ARCH);
+        return build(None);
+    }
+    let profdata = profdata::find(root).context("no profile can be made; `package --no-pgo` builds without one")?;
     let folder = root.join("target/pgo");
     let (raw, merged, trained) = (folder.join("raw"), folder.join("merged.profdata"), folder.join("trained"));
     println!("building the broker with counters");
@@ -76,12 +71,6 @@ fn train(root: &Path, counting: &Path, raw: &Path) -> Result<()> {
     let nodes =
         bench::train(root, counting).context("the training has failed; `package --no-pgo` builds without it")?;
     check_profiles(raw, &nodes)
-}
-
-/// Returns the program that merges the counts, or the reason why this machine cannot make a profile.
-fn tool(root: &Path, arch: &str) -> Result<PathBuf> {
-    ensure!(arch == env::consts::ARCH, "a broker for {arch} cannot be trained on {}", env::consts::ARCH);
-    profdata::find(root)
 }
 
 /// Checks that each of these processes has written its counts, which it does when it exits normally. Without this, a profile of the

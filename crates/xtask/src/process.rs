@@ -1,22 +1,17 @@
 //! Processes that run in the background, also beyond the task that starts them.
 
 use std::{
-    fs::{self, File},
+    fs,
+    os::unix::process::CommandExt,
     path::Path,
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::{Child, Command},
+    time::Duration,
 };
 
-#[cfg(unix)]
-use std::os::unix::process::CommandExt;
-
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, ensure};
+use harness::Process;
 
 use crate::shell;
-
-/// The pause between two looks at a process that is to end.
-const POLL: Duration = Duration::from_millis(20);
 
 /// A child process that is killed when this is dropped.
 pub(crate) struct KillOnDrop(pub(crate) Child);
@@ -34,16 +29,7 @@ impl Drop for KillOnDrop {
 /// # Errors
 /// When the file cannot be opened or the program cannot be started.
 pub fn spawn_detached(command: &mut Command, log: &Path) -> Result<u32> {
-    let out = File::options()
-        .create(true)
-        .append(true)
-        .open(log)
-        .with_context(|| format!("cannot open {}", log.display()))?;
-    command.stdin(Stdio::null()).stderr(out.try_clone()?).stdout(out);
-    #[cfg(unix)]
-    command.process_group(0);
-    let child = command.spawn().with_context(|| format!("cannot start {}", command.get_program().display()))?;
-    Ok(child.id())
+    Ok(Process::spawn(command.process_group(0), log)?.detach())
 }
 
 /// Whether the process runs and has `marker` in its command line. The marker tells it from a later process to which the
@@ -73,14 +59,10 @@ pub fn signal(pid: u32, name: &str) -> Result<()> {
 /// # Errors
 /// When the process is still there after `timeout`.
 pub fn wait_until_gone(pid: u32, marker: &str, timeout: Duration) -> Result<()> {
-    let deadline = Instant::now() + timeout;
-    while is_alive(pid, marker) {
-        if Instant::now() > deadline {
-            bail!("process {pid} is still there after {} s", timeout.as_secs());
-        }
-        thread::sleep(POLL);
-    }
-    Ok(())
+    harness::until(timeout, || {
+        ensure!(!is_alive(pid, marker), "process {pid} is still there");
+        Ok(())
+    })
 }
 
 /// Whether a command line contains the marker. An empty one counts too: it is empty for a moment while a new process

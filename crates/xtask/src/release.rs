@@ -14,7 +14,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use self::busybox::BusyBox;
-use crate::{git, image, paths, pgo::PgoArgs, python, shell, shipped, tools};
+use crate::{cargo, conformance, git, image, paths, pgo::PgoArgs, python, shell, shipped, tools};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Makes the wheel and the source archive of the Python package.
@@ -34,7 +34,8 @@ pub struct ReleaseArgs {
 /// Writes the files of a release to `target/publish`.
 ///
 /// # Errors
-/// When the tag is not the version's, the checkout has uncommitted changes, or a file cannot be made.
+/// When the tag is not the version's, the checkout has uncommitted changes, a file cannot be made, or the broker
+/// fails a test.
 pub fn run(args: &ReleaseArgs) -> Result<()> {
     let root = paths::root()?;
     if let Some(tag) = &args.tag {
@@ -43,18 +44,22 @@ pub fn run(args: &ReleaseArgs) -> Result<()> {
     let changed = git::changed_paths(&root, "HEAD")?;
     ensure!(changed.is_empty(), "a release is made from a commit; these files differ from it: {}", changed.join(", "));
     let folder = root.join("target/publish");
-    write(&root, &folder, args.pgo.is_wanted())?;
+    let binary = write(&root, &folder, args.pgo.is_wanted())?;
+    // The release gate has tested a build without a profile.
+    cargo::build(&root, &[conformance::PROGRAM])?;
+    conformance::of_shipped(&root, &binary)
+        .context("the broker of this release fails tests; publish none of its files")?;
     println!("\n{} has:\n{}", folder.display(), file_names(&folder)?.join("\n"));
     Ok(())
 }
 
-/// Makes the files of a release from the checkout as it is, and checks that they are complete.
+/// Makes the files of a release from the checkout as it is, without a profile, and checks that they are complete.
 ///
 /// # Errors
 /// When a file cannot be made or is missing.
 pub fn check(root: &Path) -> Result<()> {
     let folder = root.join("target/publish-test");
-    write(root, &folder, true)?;
+    write(root, &folder, false)?;
     let verified = shell::capture(Command::new("sha256sum").args(["--check", CHECKSUMS]).current_dir(&folder))?;
     for start in [
         format!("quorate-{VERSION}-{ARCH}.tar.zst:"),
@@ -76,8 +81,8 @@ pub fn check(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Replaces `folder`. The build comes last, so that a missing tool does not waste it.
-fn write(root: &Path, folder: &Path, has_pgo: bool) -> Result<()> {
+/// Replaces `folder`, and returns the path of the broker. The build comes last, so that a missing tool does not waste it.
+fn write(root: &Path, folder: &Path, has_pgo: bool) -> Result<PathBuf> {
     make_empty(folder)?;
     let busybox = BusyBox::find()?;
     busybox.write_source(folder)?;
@@ -102,7 +107,8 @@ fn write(root: &Path, folder: &Path, has_pgo: bool) -> Result<()> {
     pack(&folder.join(format!("quorate-{VERSION}-{ARCH}.debug.tar.gz")), &image::symbols(&binary))?;
 
     let checksums = shell::capture(Command::new("sha256sum").args(file_names(folder)?).current_dir(folder))?;
-    fs::write(folder.join(CHECKSUMS), checksums).context("cannot write the checksums")
+    fs::write(folder.join(CHECKSUMS), checksums).context("cannot write the checksums")?;
+    Ok(binary)
 }
 
 /// Writes a tar archive of one file or folder, compressed as the archive's name says.

@@ -15,9 +15,6 @@ use crate::{
     git, install, package, paths, rocksdb, shell,
 };
 
-/// The offset of the cluster's ports from the standard ones.
-const PORT_OFFSET: u16 = 3400;
-
 /// Builds the packages, and runs a cluster from the `.deb` and from the archive.
 pub(crate) fn check_packages(root: &Path) -> Result<()> {
     let (packages, folder) = (root.join("target/package"), folder()?);
@@ -26,7 +23,7 @@ pub(crate) fn check_packages(root: &Path) -> Result<()> {
             fs::remove_dir_all(folder).with_context(|| format!("cannot remove {}", folder.display()))?;
         }
     }
-    package::run(&package::PackageArgs::default())?;
+    package::run(&package::PackageArgs::without_pgo())?;
     let archive = folder.join("archive");
     fs::create_dir_all(&archive).with_context(|| format!("cannot make {}", archive.display()))?;
 
@@ -125,7 +122,7 @@ pub(crate) fn check_version(broker: &Path) -> Result<()> {
 /// one is missing.
 fn run_cluster(source: &str, broker: &Path) -> Result<()> {
     check_version(broker).with_context(|| format!("the broker from {source} is not this checkout's"))?;
-    let cluster = Cluster::new(ClusterSpec::beside(&folder()?, "shipped", PORT_OFFSET));
+    let cluster = Cluster::new(ClusterSpec::beside(&folder()?, "shipped"));
     cluster.clean()?;
     let perf = |node: usize, what: &str| {
         let mut perf = Command::new(broker);

@@ -9,23 +9,28 @@ use anyhow::Result;
 
 use crate::{cargo, faults, paths, python, shell};
 
-/// The offsets of the nodes' ports from those of the other tests in that folder.
-const SOAK_PORT_OFFSET: &str = "3400";
-const SIZE_PORT_OFFSET: &str = "3500";
+/// The default length of a soak.
+pub(crate) const MINUTES: u32 = 120;
 
 /// The length and the subject of a soak.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SoakArgs {
     /// Its length; two hours are more than 30 days for the nodes
-    #[arg(long, default_value_t = 120)]
+    #[arg(long, default_value_t = MINUTES)]
     minutes: u32,
     /// A dynamically linked broker to test, instead of building one
     #[arg(long)]
     broker: Option<PathBuf>,
 }
 
+impl Default for SoakArgs {
+    fn default() -> Self {
+        SoakArgs { minutes: MINUTES, broker: None }
+    }
+}
+
 /// The subject of the size test.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub struct SizeArgs {
     /// A broker to test, instead of building one
     #[arg(long)]
@@ -38,7 +43,7 @@ pub struct SizeArgs {
 /// When something cannot be built or installed, or a figure grows.
 pub fn run(args: &SoakArgs) -> Result<()> {
     let root = paths::root()?;
-    let mut soak = load(&root, "soak", args.broker.as_deref(), SOAK_PORT_OFFSET)?;
+    let mut soak = load(&root, "soak", args.broker.as_deref())?;
     let shim = root.join("target/soak/shim.so");
     cargo::copy_executable(&faults::build_shim(&root)?, &shim)?;
     shell::run(soak.args(["--minutes", &args.minutes.to_string()]).arg("--shim").arg(shim))
@@ -49,10 +54,10 @@ pub fn run(args: &SoakArgs) -> Result<()> {
 /// # Errors
 /// When something cannot be built or installed, or an operation holds up a Raft thread.
 pub fn run_size(args: &SizeArgs) -> Result<()> {
-    shell::run(&mut load(&paths::root()?, "size", args.broker.as_deref(), SIZE_PORT_OFFSET)?)
+    shell::run(&mut load(&paths::root()?, "size", args.broker.as_deref())?)
 }
 
-fn load(root: &Path, name: &str, broker: Option<&Path>, port_offset: &str) -> Result<Command> {
+fn load(root: &Path, name: &str, broker: Option<&Path>) -> Result<Command> {
     let broker = match broker {
         Some(broker) => broker.to_owned(),
         None => cargo::build_broker(root)?,
@@ -63,6 +68,6 @@ fn load(root: &Path, name: &str, broker: Option<&Path>, port_offset: &str) -> Re
     cargo::copy_executable(&broker, &own_broker)?;
     let mut load = Command::new(python::environment(&paths::cache()?.join("soak"), &["pika==1.5.2"])?);
     load.arg("-B").arg(root.join(format!("cluster-tests/links/{name}.py"))).arg("--folder").arg(folder.join("nodes"));
-    load.env("QUORATE_BINARY", own_broker).env("PORT_OFFSET", port_offset);
+    load.env("QUORATE_BINARY", own_broker);
     Ok(load)
 }

@@ -1,13 +1,18 @@
 //! `cargo xtask test`: runs one level of the tests, and ends with a table of the steps.
 //!
-//! `plan` lists the steps, and `changed` finds those that an edit can affect. Each runs in a process of its own (`runner`),
-//! which is measured (`cpu`) and whose output is logged and counted (`tally`). `passed` knows which need not run again.
+//! `plan` lists each `step`, and `changed` finds those that an edit can affect. The `schedule` starts them by their dependencies
+//! and recorded `costs`. Each runs in a process of its own (`runner`), which is measured (`cpu`) and whose output is logged and
+//! counted (`tally`). `passed` knows which need not run again. `long` has the steps that the release gate has no room for.
 
 mod changed;
+mod costs;
 mod cpu;
+pub mod long;
 mod passed;
 mod plan;
 mod runner;
+mod schedule;
+mod step;
 mod summary;
 mod tally;
 
@@ -17,9 +22,10 @@ use anyhow::{Context, Result, ensure};
 
 use self::{
     changed::Affected,
+    costs::Costs,
     passed::Passed,
-    plan::{Stage, Step},
     runner::{Outcome, Runner},
+    step::{Kind, Step},
 };
 use crate::{paths, shared_target};
 
@@ -29,7 +35,7 @@ pub struct TestArgs {
     /// Run the second level instead: the other steps that CI runs
     #[arg(long, conflicts_with_all = ["full", "only", "changed"])]
     extended: bool,
-    /// Run both levels and the slow tests that a release must pass; steps that have passed for this tree are not run again
+    /// Run both levels and the slow tests that a release must pass; steps that have passed for the same files are not run again
     #[arg(long)]
     full: bool,
     /// Also run the steps that have passed for the same files
@@ -41,9 +47,12 @@ pub struct TestArgs {
     /// Run only what the differences from this commit can affect; without one, the uncommitted changes
     #[arg(long, value_name = "REV", num_args = 0..=1, default_missing_value = "HEAD", conflicts_with_all = ["full", "only"])]
     changed: Option<String>,
-    /// Print the steps that would run, and run nothing
+    /// Print the steps that would run with their recorded costs, and run nothing
     #[arg(long)]
     list: bool,
+    /// Write the costs of the chosen steps that pass to cluster-tests/costs.tsv; start from empty caches
+    #[arg(long, conflicts_with = "changed")]
+    record_costs: bool,
     /// Run this step in this process, without building first
     #[arg(long, hide = true)]
     step: Option<String>,
@@ -55,96 +64,102 @@ pub struct TestArgs {
     measure: Vec<OsString>,
 }
 
-/// Runs the first level.
+/// Runs the steps that the command line chooses. No step starts after a failure, except in a full run, which goes on with those
+/// that do not depend on it.
 ///
 /// # Errors
-/// As [`run_with`].
-pub fn run() -> Result<()> {
-    run_with(&TestArgs::default())
-}
-
-/// Runs the steps that the command line chooses. The run stops after a stage in which a step failed. A full
-/// run goes on after the builds, so that it finds all failures at once.
-///
-/// # Errors
-/// When a step fails, or with `CI=true` when a test is skipped because the machine lacks something.
-pub fn run_with(args: &TestArgs) -> Result<()> {
+/// When a step fails. With `--full` or `CI=true`, also when a test is skipped because the machine lacks something.
+pub fn run(args: &TestArgs) -> Result<()> {
     if let Some((program, arguments)) = args.measure.split_first() {
         return cpu::measure(program, arguments);
     }
     let root = paths::root()?;
     if let Some(name) = &args.step {
-        let step =
-            plan::stages(args.full, &args.package).into_iter().flatten().flatten().find(|step| step.name == *name);
-        return step.with_context(|| format!("there is no step \"{name}\""))?.run(&root);
+        let mut steps =
+            [false, true].into_iter().flat_map(|is_full| plan::steps(is_full, &args.package)).chain(long::steps());
+        return steps
+            .find(|step| step.name == *name)
+            .with_context(|| format!("there is no step \"{name}\""))?
+            .run(&root);
     }
     let affected = args.changed.as_ref().map(|revision| Affected::since(&root, revision)).transpose()?;
-    let passed = Passed::open(&root, args.full)?;
-    // A step that is asked for by name runs even if it has passed, except in a full run, which resumes.
-    let is_named = !args.only.is_empty() && !args.full;
-    let resumed = if args.fresh || is_named { None } else { passed.as_ref() };
-    let (stages, earlier) = choose(args, affected.as_ref(), resumed)?;
+    let (passed, costs) = (Passed::open(&root)?, Costs::read(&root)?);
+    let Choice { steps, chosen, earlier } = choose(args, affected.as_ref(), passed.as_ref())?;
     if args.list {
-        let names: String = stages.iter().flatten().flatten().map(|step| format!("{}\n", step.name)).collect();
-        print!("{names}");
-        for done in &earlier {
-            println!("left out, since it has passed for the same files: {}", done.name);
-        }
+        println!("{}", summary::list(&steps, &costs));
+        earlier.iter().for_each(|done| println!("left out, since it has passed for the same files: {}", done.name));
         return Ok(());
     }
-    let mut arguments = Vec::from_iter(args.full.then(|| "--full".to_owned()));
-    arguments.extend(affected.iter().flat_map(Affected::packages).map(|name| format!("--package={name}")));
+    if steps.iter().any(|step| step.kind == Kind::Build) {
+        // For the whole run, so that no other checkout replaces a binary between two steps.
+        shared_target::claim(&root)?;
+    }
+    let arguments: Vec<_> =
+        affected.iter().flat_map(Affected::packages).map(|name| format!("--package={name}")).collect();
+    // Unit tests of some crates say nothing about the others.
+    let passed = passed.filter(|_| arguments.is_empty());
     let runner = Runner::new(root.join("target/test-logs"), arguments, passed)?;
-    run_stages(&root, &runner, &stages, earlier, args.full)
+    // A build that only runs for another step's sake has mostly been done before.
+    let record = |outcome: &Outcome| match outcome.cost() {
+        Some(cost) if args.record_costs && chosen.contains(&outcome.name) => Costs::record(&root, &outcome.name, cost),
+        _ => Ok(()),
+    };
+    let (begin, planned) = (Instant::now(), earlier.len() + steps.len());
+    let mut outcomes = earlier;
+    outcomes.extend(runner.run(&steps, &costs, args.full, record));
+    conclude(&outcomes, planned, begin, args.full || env::var_os("CI").is_some_and(|value| value == "true"))
 }
 
-/// Returns the stages to run, and the outcomes of the chosen steps that need not run again.
-fn choose(args: &TestArgs, affected: Option<&Affected>, passed: Option<&Passed>) -> Result<(Vec<Stage>, Vec<Outcome>)> {
-    let stages = plan::stages(args.full, &[]);
+/// What a command line asks for.
+struct Choice {
+    /// The steps that run.
+    steps: Vec<Step>,
+    /// The names of those, without the builds that only they need.
+    chosen: Vec<String>,
+    /// The outcomes of the steps that need not run again.
+    earlier: Vec<Outcome>,
+}
+
+fn choose(args: &TestArgs, affected: Option<&Affected>, passed: Option<&Passed>) -> Result<Choice> {
+    let steps = plan::steps(args.full, &[]);
     for text in &args.only {
-        let is_known = stages.iter().flatten().flatten().any(|step| step.name.contains(text));
+        let is_known = steps.iter().any(|step| step.name.contains(text));
         ensure!(is_known, "no step has \"{text}\" in its name; --full --fresh --list prints them");
     }
-    let is_chosen = |step: &Step| match affected {
+    let is_chosen = |step: &&Step| match affected {
         Some(affected) => affected.includes(&step.name),
         None if !args.only.is_empty() => args.only.iter().any(|text| step.name.contains(text)),
         None if args.extended => !step.is_quick,
         None => args.full || step.is_quick,
     };
-    let mut earlier = Vec::new();
-    if let Some(passed) = passed {
-        for step in stages.iter().flatten().flatten().filter(|step| is_chosen(step)) {
-            earlier.extend(passed.get(step)?);
+    // Outside the gate, a step runs again if it is asked for by name or if it depends on all code.
+    let may_skip = |step: &Step| !args.fresh && (args.full || (args.only.is_empty() && !step.inputs.code.is_empty()));
+    let (mut chosen, mut earlier) = (Vec::new(), Vec::new());
+    for step in steps.iter().filter(is_chosen) {
+        match passed.filter(|_| may_skip(step)).map(|passed| passed.get(step)).transpose()?.flatten() {
+            Some(outcome) => earlier.push(outcome),
+            None => chosen.push(step.name.clone()),
         }
     }
-    let stages = plan::select(stages, |step| is_chosen(step) && earlier.iter().all(|done| done.name != step.name));
+    let steps = step::select(steps, |step| chosen.contains(&step.name));
     // A build runs again if a step needs it, since another checkout may have replaced its output.
-    earlier.retain(|done| stages.iter().flatten().flatten().all(|step| step.name != done.name));
-    Ok((stages, earlier))
+    earlier.retain(|done| steps.iter().all(|step| step.name != done.name));
+    Ok(Choice { steps, chosen, earlier })
 }
 
-/// Runs the stages, and prints their outcomes after those of earlier runs.
-fn run_stages(root: &Path, runner: &Runner, stages: &[Stage], mut outcomes: Vec<Outcome>, is_full: bool) -> Result<()> {
-    if stages.iter().flatten().flatten().any(|step| step.is_build) {
-        // For the whole run, so that no other checkout replaces a binary between two steps.
-        shared_target::claim(root)?;
-    }
-    let begin = Instant::now();
-    let planned = outcomes.len() + stages.iter().flatten().flatten().count();
-    for (at, stage) in stages.iter().enumerate() {
-        outcomes.extend(runner.run_stage(stage));
-        let goes_on = is_full && !stages[at..].iter().flatten().flatten().any(|step| step.is_build);
-        if !goes_on && outcomes.iter().any(|outcome| outcome.error.is_some()) {
-            break;
-        }
-    }
-    println!("{}", summary::render(&outcomes, planned, begin.elapsed()));
+/// Prints the summary of a run. `is_strict` makes it fail if a test was skipped for lack of something.
+fn conclude(outcomes: &[Outcome], planned: usize, begin: Instant, is_strict: bool) -> Result<()> {
+    println!("{}", summary::render(outcomes, planned, begin.elapsed()));
     let failed: Vec<_> = outcomes.iter().filter(|outcome| outcome.error.is_some()).map(|one| &*one.name).collect();
     ensure!(failed.is_empty(), "these steps failed: {}", failed.join("; "));
-    let is_complete = outcomes.iter().all(|outcome| outcome.tally.missing.is_empty());
-    let is_ci = env::var_os("CI").is_some_and(|value| value == "true");
-    ensure!(is_complete || !is_ci, "with CI=true no test may be skipped for lack of a tool or permission; see above");
+    let is_complete = outcomes.iter().all(Outcome::is_complete);
+    ensure!(is_complete || !is_strict, "this run may skip no test for lack of a tool or permission; see above");
     Ok(())
+}
+
+/// Returns what is wrong with the recorded costs of the release gate.
+pub(crate) fn check_costs(root: &Path) -> Result<Vec<String>> {
+    Ok(Costs::read(root)?.findings(&plan::steps(true, &[]), &plan::steps(false, &[])))
 }
 
 /// Runs `work` under a heading and says how long it took.
@@ -166,8 +181,19 @@ mod tests {
     use super::*;
 
     fn tests(args: &TestArgs) -> BTreeSet<String> {
-        let (stages, _) = choose(args, None, None).unwrap();
-        stages.into_iter().flatten().flatten().filter(|step| !step.is_build).map(|step| step.name).collect()
+        let steps = choose(args, None, None).unwrap().steps;
+        steps.into_iter().filter(|step| step.kind != Kind::Build).map(|step| step.name).collect()
+    }
+
+    #[test]
+    fn a_strict_run_fails_for_a_missing_tool_but_not_for_a_test_that_is_always_left_out() {
+        let passes = |line, is_strict| {
+            let mut outcome = Outcome::default();
+            outcome.tally.add(line);
+            conclude(&[outcome], 1, Instant::now(), is_strict).is_ok()
+        };
+        assert!(passes("skipped: no helm", false) && passes("skipped - smol: same as tokio", true));
+        assert!(!passes("skipped: no helm", true));
     }
 
     #[test]

@@ -19,7 +19,7 @@ use std::{fs, path::Path};
 use anyhow::{Result, bail};
 
 use self::source::Source;
-use crate::{codegen, paths};
+use crate::{codegen, paths, test};
 
 /// Number of lines, without tests, beyond which a file is printed as long.
 const LONG_FILE_LINES: usize = 400;
@@ -56,6 +56,7 @@ pub fn check(root: &Path) -> Result<()> {
     findings.extend(decisions::check(&sources));
     findings.extend(quotes::check(&sources));
     findings.extend(versions::check(&sources, env!("CARGO_PKG_VERSION")));
+    findings.extend(test::check_costs(root)?);
     findings.extend(stale_generated_code(root)?);
     if findings.is_empty() {
         return Ok(());

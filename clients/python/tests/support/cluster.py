@@ -1,13 +1,12 @@
 """Nodes of Quorate as processes, and clients of them."""
 
-import contextlib
+import functools
 import itertools
 import os
-import socket
 import ssl
 import subprocess
-import time
 
+import harness
 import pika
 import requests
 
@@ -16,30 +15,11 @@ from quorate_sender.pika import ARGUMENTS
 
 BINARY = os.environ["QUORATE_BINARY"]
 DEADLINE_S = 60
-# Below the ports that the kernel gives to clients, so that none is taken while its server is down.
-PORTS = itertools.count(21000)
+until = functools.partial(harness.until, seconds=DEADLINE_S, ignoring=(requests.ConnectionError,))
 
 web = requests.Session()
 web.trust_env = False
 web.headers["Connection"] = "close"
-
-
-def free_port():
-    for port in PORTS:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            return port
-
-
-def until(condition):
-    """Returns the first value of the condition that is true."""
-    deadline = time.monotonic() + DEADLINE_S
-    while time.monotonic() < deadline:
-        with contextlib.suppress(requests.ConnectionError):
-            if value := condition():
-                return value
-        time.sleep(0.05)
-    raise TimeoutError("the condition did not come true")
 
 
 def take(channel, queue, count=1, arguments=ARGUMENTS):
@@ -54,7 +34,7 @@ class Cluster:
     def __init__(self, folder, *flags, nodes=3, backends=None):
         self.folder, self.flags, self.running = folder, list(flags), {}
         kinds = ("amqp", "amqps", "http", "https", "peer", "stream", "stream-tls")
-        self.ports = [{kind: free_port() for kind in kinds} for _ in range(nodes)]
+        self.ports = [{kind: harness.free_port() for kind in kinds} for _ in range(nodes)]
         self.keys = [f"http://127.0.0.1:{ports['http']}/.well-known/jwks.json" for ports in self.ports]
         self.verifier = Verifier(*self.keys)
         if not (folder / "ca.pem").exists():
@@ -85,18 +65,15 @@ class Cluster:
             flags += ["--tls-certificate=localhost.pem", "--tls-key=localhost.key", "--tls-ca=ca.pem"]
             flags += ["--tls-client-certificates=requested", "--peer-tls-mode=off"]
             if node not in self.running:
-                with open(self.folder / f"n{node}.log", "a") as log:
-                    command = [BINARY, "server", *flags]
-                    self.running[node] = subprocess.Popen(command, cwd=self.folder, env=state, stdout=log, stderr=log)
+                command, log = [BINARY, "server", *flags], self.folder / f"n{node}.log"
+                self.running[node] = harness.Node(command, log, ports["http"], state, self.folder)
         until(lambda: all(self.is_ready(node) for node in self.running))
 
     def is_ready(self, node):
-        assert self.running[node].poll() is None, self.log()
-        return web.get(f"http://127.0.0.1:{self.ports[node]['http']}/health/ready").ok
+        return self.running[node].is_ready()
 
     def kill(self, node):
-        self.running[node].kill()
-        self.running.pop(node).wait()
+        self.running.pop(node).end()
 
     def log(self):
         return "".join(file.read_text() for file in self.folder.glob("n*.log"))

@@ -7,7 +7,9 @@ import sys
 import uuid
 from pathlib import Path
 
-from .cluster import free_port, until, web
+from harness import free_port
+
+from .cluster import until, web
 
 PROGRAMS = Path(sys.executable).parent
 SETTINGS = """

@@ -12,9 +12,10 @@ from urllib.parse import parse_qsl, urlsplit
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from harness import free_port
 from jwt.utils import base64url_decode, base64url_encode
 
-from .cluster import DEADLINE_S, free_port
+from .cluster import DEADLINE_S
 
 NEW_KEY = {
     "RS256": lambda: rsa.generate_private_key(65537, 2048),

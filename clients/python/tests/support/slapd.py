@@ -13,8 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from harness import free_port
 
-from .cluster import free_port, until
+from .cluster import until
 
 SUFFIX = "dc=example,dc=org"
 PEOPLE, GROUPS, READER = f"ou=people,{SUFFIX}", f"ou=groups,{SUFFIX}", f"cn=reader,{SUFFIX}"

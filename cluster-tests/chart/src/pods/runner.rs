@@ -59,7 +59,7 @@ fn choose(args: &Args) -> Result<Vec<&'static Scenario>> {
     }
     let is_chosen = |scenario: &&Scenario| {
         if args.only.is_empty() {
-            scenario.quick || !args.quick
+            if scenario.quick { !args.slow } else { !args.quick }
         } else {
             args.only.iter().any(|name| name == scenario.name)
         }
@@ -78,7 +78,7 @@ fn prepare(args: &Args, folder: &Path) -> Result<Setup> {
     };
     let old = args.old_binary.as_ref().map(|binary| Image::of_program(binary, &folder.join("old"))).transpose()?;
     let old_image = old.map(Image::with_addresses);
-    Ok(Setup { scenario: String::new(), folder: folder.to_owned(), image, old_image, python })
+    Ok(Setup { scenario: String::new(), folder: folder.to_owned(), image, old_image, python, is_timed: !args.untimed })
 }
 
 /// Runs a scenario on a machine of its own; returns whether it passed.

@@ -37,6 +37,8 @@ pub(super) struct Setup {
     pub old_image: Option<Image>,
     /// The interpreter that has the clients' packages.
     pub python: PathBuf,
+    /// Whether a time without confirms that exceeds its bound fails the scenario.
+    pub is_timed: bool,
 }
 
 /// The longest time without confirms that is promised for a fault, if any is.
@@ -162,7 +164,7 @@ impl Stage {
         for section in &outcome.sections {
             let bound = self.bounds.iter().find(|(name, _)| *name == section.name).and_then(|(_, bound)| *bound);
             report::gap(section, bound);
-            if bound.is_some_and(|bound| section.net_s() > bound.as_secs_f64()) {
+            if self.setup.is_timed && bound.is_some_and(|bound| section.net_s() > bound.as_secs_f64()) {
                 wrong.push(format!("{}: no confirm for {:.2} s", section.name, section.net_s()));
                 self.explain(section);
             }

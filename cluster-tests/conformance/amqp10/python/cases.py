@@ -8,7 +8,6 @@ import json
 import os
 import signal
 import sys
-import time
 import traceback
 import uuid
 from collections.abc import Callable, Iterator
@@ -20,7 +19,6 @@ from urllib.parse import urlsplit
 
 # The longest wait for something that must happen.
 TIMEOUT_S = 20
-POLL_S = 0.02
 
 
 class Trial(ExitStack):
@@ -87,13 +85,6 @@ def refused(kind: type[BaseException], text: str = "") -> Iterator[None]:
         assert text in repr(error), f"no {text!r} in {error!r}"
     else:
         raise AssertionError(f"expected {kind.__name__}, but the call succeeded")
-
-
-def wait_until(condition: str, holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not holds():
-        assert time.monotonic() < deadline, f"timed out waiting until {condition}"
-        time.sleep(POLL_S)
 
 
 def _time_out(*_: object) -> NoReturn:

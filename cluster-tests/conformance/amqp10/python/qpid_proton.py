@@ -11,7 +11,8 @@ from proton.handlers import MessagingHandler
 from proton.reactor import LinkOption
 from proton.utils import BlockingConnection, LinkDetached
 
-from cases import TIMEOUT_S, Trial, case, refused, run_and_exit, same, wait_until
+from cases import TIMEOUT_S, Trial, case, refused, run_and_exit, same
+from harness import until
 
 
 class Inbox(MessagingHandler):
@@ -233,7 +234,7 @@ def dynamic(trial: Trial) -> None:
     path = address.replace("/queues/", "queues/%2F/")
     same(True, trial.request("GET", path)["exclusive"])
     inbox.receiver.close()
-    wait_until("the queue is deleted", lambda: trial.request("GET", path) is None)
+    until(lambda: trial.request("GET", path) is None, "the queue is deleted")
 
 
 @case("an unknown or invalid filter refuses the link")

@@ -7,7 +7,8 @@ from typing import Any
 import rabbitmq_amqp_python_client as amqp
 from rabbitmq_amqp_python_client.qpid.proton.utils import SendException
 
-from cases import TIMEOUT_S, Trial, case, refused, run_and_exit, same, wait_until
+from cases import TIMEOUT_S, Trial, case, refused, run_and_exit, same
+from harness import until
 
 Settle = Callable[[Any, Any], None]
 
@@ -68,7 +69,7 @@ def queues(trial: Trial) -> None:
     info = management.queue_info(queue)
     same((amqp.QueueType.quorum, True, 10), (info.queue_type, info.is_durable, info.arguments["x-max-length"]))
     send(connection, queue, "a", "b", "c")
-    wait_until("three messages are counted", lambda: management.queue_info(queue).message_count == 3)
+    until(lambda: management.queue_info(queue).message_count == 3, "three messages are counted")
     same(3, management.purge_queue(queue))
     with refused(amqp.ValidationCodeException, "ErrPreconditionFailed"):
         management.declare_queue(amqp.QuorumQueueSpecification(queue, max_len=11))

@@ -8,7 +8,7 @@ from collections import defaultdict, deque
 from typing import Any
 
 import packets
-from brokers import HOST
+from harness import HOST
 from nodes import Nodes, Tenant
 from packets import CONNACK, DISCONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, V5, Packet, encode, sized, u16
 from sites import PASSWORD

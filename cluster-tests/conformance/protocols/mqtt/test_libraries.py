@@ -10,8 +10,8 @@ import time
 import paho.mqtt.client as paho
 import pytest
 
-from brokers import HOST
 from client import TIMEOUT_S
+from harness import HOST
 from nodes import ORIGIN
 from packets import V5, V31, V311
 

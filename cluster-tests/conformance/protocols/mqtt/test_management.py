@@ -3,8 +3,8 @@
 import json
 from urllib.parse import quote, urlencode
 
-from brokers import until
 from client import payloads
+from harness import until
 from packets import NO_LOCAL, Reason, will
 
 ADMIN = "guest:guest"

@@ -7,8 +7,8 @@ from urllib.parse import quote
 import pika
 import pytest
 
-from brokers import until
 from client import MqttTenant, payloads
+from harness import until
 from packets import NO_LOCAL, PUBACK, PUBLISH, PUBREC, V5, Reason, will
 
 STATE, QUEUE = "amq.state", "mqtt-subscription-aqos1"

@@ -1,6 +1,6 @@
 """Clients that wait for no answer, not even before they close their sockets, as those of Eclipse Paho's suite do."""
 
-from brokers import until
+from harness import until
 from packets import PUBREC, PUBREL, Reason, u16
 
 

@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from brokers import until
 from client import payloads, topics
+from harness import until
 from packets import DISCONNECT, NO_LOCAL, PUBLISH, V311, Reason, will
 
 QOS0, QOS1 = "mqtt-subscription-aqos0", "mqtt-subscription-aqos1"

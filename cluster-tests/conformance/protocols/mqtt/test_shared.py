@@ -1,7 +1,7 @@
 """Shared subscriptions."""
 
-from brokers import until
 from client import payloads
+from harness import until
 from packets import PUBLISH
 
 FILTER, QUEUE = "$share/g/t/+", "mqtt-share-g/t/+"

@@ -4,7 +4,7 @@ import socket
 import ssl
 from typing import Any, NamedTuple
 
-from brokers import HOST, TIMEOUT_S
+from harness import HOST, TIMEOUT_S
 from nodes import Tenant
 from sites import PASSWORD, dashed
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from brokers import until
 from frames import Client
+from harness import until
 
 
 def logged(site, *texts):

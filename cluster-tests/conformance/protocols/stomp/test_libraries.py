@@ -10,8 +10,8 @@ import pytest
 import websocket
 
 import stomp
-from brokers import HOST, TIMEOUT_S
 from frames import connect_frame, encode
+from harness import HOST, TIMEOUT_S
 from nodes import ORIGIN
 from sites import PASSWORD, dashed
 

@@ -4,8 +4,8 @@ from urllib.parse import quote
 
 import pytest
 
-from brokers import until
 from frames import Client
+from harness import until
 from nodes import Tenant
 from sites import ALL_RIGHTS
 

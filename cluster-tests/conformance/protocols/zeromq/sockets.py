@@ -7,7 +7,7 @@ from urllib.parse import quote
 import zmq
 from zmq.utils.monitor import recv_monitor_message
 
-from brokers import HOST, TIMEOUT_S, until
+from harness import HOST, TIMEOUT_S, until
 from nodes import Nodes, Tenant
 from sites import PASSWORD
 

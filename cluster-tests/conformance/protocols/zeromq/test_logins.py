@@ -7,7 +7,8 @@ import pytest
 import zmq
 from zmq.utils.monitor import recv_monitor_message
 
-from brokers import HOST, TIMEOUT_S, quorate
+from brokers import quorate
+from harness import HOST, TIMEOUT_S
 from nodes import Nodes
 from sites import ALL_RIGHTS
 from sockets import ACCEPTED, MORE, REFUSED, SERVER_SECRET, Peer, ZmqTenant, ask, key_path, new_keys

@@ -6,7 +6,7 @@ import sys
 import pytest
 import zmq
 
-from brokers import HOST, TIMEOUT_S, until
+from harness import HOST, TIMEOUT_S, until
 from sockets import ACCEPTED, COMMAND, Peer, ask, numbers
 
 SHAPES = [[b""], [b"x" * 255], [b"y" * 256], [bytes(range(256)) * 4096], [b"a", b"", b"bc"], [b"", b""], [b"z"] * 256]

@@ -3,7 +3,7 @@
 import pytest
 import zmq
 
-from brokers import until
+from harness import until
 from sockets import ACCEPTED, COMMAND, Peer, ask, numbers
 
 

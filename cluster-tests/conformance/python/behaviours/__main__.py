@@ -54,7 +54,7 @@ def limited(function):
 
 def run(arguments, text, function, kind, http, _alone):
     if http and not arguments.http:
-        say(f"skipped - {text}: the HTTP API's address was not given")
+        say(f"skipped: {text}: the HTTP API's address was not given")
         return True
     outcome = limited(lambda: outcome_of(arguments, function, kind))
     if outcome is None:

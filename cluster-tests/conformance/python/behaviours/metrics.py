@@ -4,6 +4,8 @@ import pathlib
 import re
 import urllib.parse
 
+import harness
+
 from .support import *
 
 REFERENCE = pathlib.Path(__file__).parents[4] / "docs/reference/metrics.md"
@@ -56,10 +58,7 @@ def total(t, name, **labels):
 
 
 def until(condition, what):
-    deadline = time.monotonic() + COUNTED_S
-    while not condition():
-        check(time.monotonic() < deadline, what() if callable(what) else what)
-        time.sleep(0.5)
+    harness.until(condition, what, COUNTED_S, pause=lambda: time.sleep(0.5))
 
 
 def panels():

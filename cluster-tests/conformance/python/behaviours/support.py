@@ -8,6 +8,7 @@ import urllib.error
 import urllib.request
 import uuid
 
+import harness
 import pika
 from pika.exceptions import AMQPConnectionError, ChannelClosedByBroker, ConnectionClosedByBroker, NackError, UnroutableError
 
@@ -210,11 +211,10 @@ class Case:
     # Waiting and refusals
 
     def until(self, condition, what, connection=None):
-        deadline = time.monotonic() + DEADLINE_S
-        while not condition():
-            if time.monotonic() > deadline:
-                raise AssertionError("did not happen: " + (what() if callable(what) else what))
+        def serve():
             (connection or self.con.connection).process_data_events(time_limit=0.02)
+
+        harness.until(condition, what, DEADLINE_S, pause=serve)
 
     def pause(self, seconds):
         """Lets time pass where time is the matter; connections are served."""

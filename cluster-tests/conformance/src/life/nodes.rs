@@ -3,20 +3,16 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs,
     io::ErrorKind,
     path::{Path, PathBuf},
-    process::{Child, Command},
-    thread,
-    time::{Duration, Instant},
+    process::Command,
+    time::Duration,
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use harness::{Node, Process};
 use serde_json::Value;
-use xtask::{
-    cluster::{ClusterSpec, NodeSpec},
-    http, process,
-};
 
 use crate::{
     DEADLINE, block_on,
@@ -25,8 +21,8 @@ use crate::{
 
 /// The pause between two looks at what is waited for.
 pub(super) const POLL: Duration = Duration::from_millis(200);
-/// How long a node may take until clients can connect: a newcomer first has to be let in.
-const READY: Duration = Duration::from_secs(60);
+/// The most nodes that there are.
+const NODES: usize = 4;
 /// How long a node must be silent before it may be replaced. Unit: milliseconds.
 const REPLACE_AFTER_MS: u32 = 2000;
 /// The nodes whose addresses newcomers know.
@@ -45,114 +41,80 @@ pub(super) struct Member {
 /// The nodes that run, by number. They are killed when this is dropped.
 #[derive(Debug)]
 pub(super) struct Nodes {
-    spec: ClusterSpec,
+    all: Vec<Node>,
     broker: PathBuf,
-    running: BTreeMap<usize, Child>,
+    running: BTreeMap<usize, Process>,
 }
 
 impl Nodes {
-    pub(super) fn new(spec: ClusterSpec, broker: &Path) -> Result<Self> {
-        match fs::remove_dir_all(&spec.folder) {
+    pub(super) fn new(folder: &Path, broker: &Path) -> Result<Self> {
+        match fs::remove_dir_all(folder) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error).context("cannot remove old data"),
             _ => {}
         }
-        Ok(Nodes { spec, broker: broker.to_owned(), running: BTreeMap::new() })
+        let all = (1..=NODES).map(|number| Node::new(folder, &format!("node{number}"))).collect();
+        Ok(Nodes { all, broker: broker.to_owned(), running: BTreeMap::new() })
+    }
+
+    fn node(&self, number: usize) -> &Node {
+        &self.all[number - 1]
     }
 
     /// Starts a node and waits until it serves clients.
     pub(super) fn start(&mut self, number: usize) -> Result<()> {
         ensure!(!self.running.contains_key(&number), "node{number} runs already");
-        let node = self.spec.node(number);
-        fs::create_dir_all(&node.folder)?;
-        let config = self.config(number);
-        fs::write(node.config_file(), config)?;
-        let log = File::options().create(true).append(true).open(node.log_file())?;
-        let child = Command::new(&self.broker)
-            .args(["server", "--config"])
-            .arg(node.config_file())
-            .env(xtask::cluster::STATE_HOME, self.spec.folder.join("state"))
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .context("cannot start a node")?;
-        self.running.insert(number, child);
-        let begin = Instant::now();
-        while !self.is_ready(number) {
-            let ended = self.running.get_mut(&number).and_then(|child| child.try_wait().ok().flatten());
-            ensure!(ended.is_none(), "node{number} ended: {}", node.log_file().display());
-            ensure!(begin.elapsed() < READY, "node{number} is not ready: {}", node.log_file().display());
-            thread::sleep(POLL);
-        }
+        let node = self.node(number);
+        // A founder that is to join others later must not found again: its configuration names those instead.
+        let cluster = if number == 1 && !node.config_file().exists() {
+            Node::founders(&self.all[..1])
+        } else {
+            let seeds = SEEDS.iter().filter(|seed| **seed != number).map(|seed| &self.node(*seed).peer);
+            format!("[cluster]\nseeds = {:?}\n", seeds.collect::<Vec<_>>())
+        };
+        node.configure(&format!("{cluster}name = \"life\"\nshards = 4\nreplace_after_ms = {REPLACE_AFTER_MS}\n"))?;
+        let process = node.spawn(&self.broker)?;
+        node.wait_ready(&process)?;
+        self.running.insert(number, process);
         Ok(())
     }
 
-    fn config(&self, number: usize) -> String {
-        let NodeSpec { name, amqp, http, peer, .. } = self.spec.node(number);
-        let data_dir = self.spec.node(number).data_dir();
-        // A founder that is to join others later must not found again: its configuration names those instead.
-        let cluster = if number == 1 && !self.spec.node(1).config_file().exists() {
-            format!("nodes = [{{ name = {name:?}, peer = {peer:?} }}]")
-        } else {
-            let seeds = SEEDS.iter().filter(|seed| **seed != number).map(|seed| self.spec.node(*seed).peer);
-            format!("seeds = {:?}", seeds.collect::<Vec<_>>())
-        };
-        format!(
-            "[node]\nname = {name:?}\ndata_dir = {:?}\n\n[listen]\namqp = {amqp:?}\nhttp = {http:?}\npeer = {peer:?}\n\n\
-             [cluster]\nname = \"life\"\nshards = 4\nreplace_after_ms = {REPLACE_AFTER_MS}\n{cluster}\n",
-            data_dir.to_string_lossy()
-        )
-    }
-
     pub(super) fn is_ready(&self, number: usize) -> bool {
-        http::get(&self.spec.node(number).http, "/health/ready").is_ok_and(|(status, _)| status == 200)
+        self.node(number).is_ready()
     }
 
     /// Ends a node with SIGKILL.
     pub(super) fn kill(&mut self, number: usize) -> Result<()> {
-        let mut child = self.running.remove(&number).with_context(|| format!("node{number} does not run"))?;
-        child.kill()?;
-        child.wait()?;
-        Ok(())
+        self.take(number).map(drop)
     }
 
     /// Ends a node with SIGTERM.
     pub(super) fn stop(&mut self, number: usize) -> Result<()> {
-        let mut child = self.running.remove(&number).with_context(|| format!("node{number} does not run"))?;
-        process::signal(child.id(), "TERM")?;
-        let begin = Instant::now();
-        while child.try_wait()?.is_none() {
-            if begin.elapsed() > DEADLINE {
-                child.kill()?;
-                bail!("node{number} did not stop");
-            }
-            thread::sleep(POLL);
-        }
-        Ok(())
+        self.take(number)?.stop(DEADLINE).map(drop)
+    }
+
+    fn take(&mut self, number: usize) -> Result<Process> {
+        self.running.remove(&number).with_context(|| format!("node{number} does not run"))
     }
 
     /// Empties the disk of a node that does not run.
     pub(super) fn empty(&self, number: usize) -> Result<()> {
         ensure!(!self.running.contains_key(&number), "node{number} runs");
-        Ok(fs::remove_dir_all(self.spec.node(number).data_dir())?)
+        Ok(fs::remove_dir_all(self.node(number).data_dir())?)
     }
 
     /// Returns the URIs for clients of all nodes that run.
     pub(super) fn uris(&self) -> Vec<String> {
-        self.running.keys().map(|number| format!("amqp://guest:guest@{}/%2F", self.spec.node(*number).amqp)).collect()
+        self.running.keys().map(|number| format!("amqp://guest:guest@{}/%2F", self.node(*number).amqp)).collect()
     }
 
     /// Runs `quorate ctl` against a node; returns what it prints.
     pub(super) fn ctl(&self, number: usize, words: &[&str]) -> Result<String> {
-        let node = self.spec.node(number);
-        let mut command = Command::new(&self.broker);
-        command.args(["ctl", "--node", &format!("http://{}", node.http), "--data-dir"]).arg(node.data_dir());
-        run(command.args(words))
+        run(self.node(number).ctl(&self.broker).args(words))
     }
 
     /// Runs `quorate recover-lost-majority` on a node's data; returns what it prints.
     pub(super) fn recover(&self, number: usize, words: &[&str]) -> Result<String> {
-        let config = self.spec.node(number).config_file();
-        run(Command::new(&self.broker).args(["recover-lost-majority", "--config"]).arg(config).args(words))
+        run(self.node(number).command(&self.broker, "recover-lost-majority").args(words))
     }
 
     /// Returns the members, and the whole status, as a node tells them.
@@ -176,37 +138,22 @@ impl Nodes {
         limit: Duration,
         is_so: impl Fn(&[Member], &Value) -> bool,
     ) -> Result<()> {
-        let begin = Instant::now();
-        loop {
-            let status = self.status(number);
-            if let Ok((members, status)) = &status
-                && is_so(members, status)
-            {
-                return Ok(());
-            }
-            ensure!(begin.elapsed() < limit, "not within {} s: {status:?}", limit.as_secs());
-            thread::sleep(POLL);
-        }
+        harness::until(limit, || {
+            let (members, status) = self.status(number)?;
+            ensure!(is_so(&members, &status), "the status is {status}");
+            Ok(())
+        })
     }
 
     /// Returns how many messages of a queue are ready, asked of one node.
     pub(super) fn depth(&self, number: usize, queue: &str) -> Result<u32> {
-        let uri = format!("amqp://guest:guest@{}/%2F", self.spec.node(number).amqp);
+        let uri = format!("amqp://guest:guest@{}/%2F", self.node(number).amqp);
         block_on(bounded(async {
             let (connection, channel) = RustClient::new(&[uri]).open(1).await?;
             let count = depth(&channel, queue).await?;
             connection.close(200, "".into()).await?;
             Ok(count)
         }))
-    }
-}
-
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        for child in self.running.values_mut() {
-            child.kill().ok();
-            child.wait().ok();
-        }
     }
 }
 

@@ -49,7 +49,7 @@ pub(super) fn run(cluster: &Cluster, report: &mut Report) {
 
 /// Restarts the node. `line` is a line of shell that is run before it; without one, the node is as usual again.
 fn restart(cluster: &Cluster, line: Option<&str>) -> Result<()> {
-    let own = cluster.spec().node(NODE).own_binary();
+    let own = cluster.spec().own_binary(NODE);
     let usual = own.with_extension("usual");
     if cluster.pid(NODE)?.is_some() {
         cluster.stop(NODE)?;

@@ -10,8 +10,8 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use harness::http;
 use serde_json::Value;
-use xtask::http;
 
 use super::Place;
 use crate::{DEADLINE, report::Report};

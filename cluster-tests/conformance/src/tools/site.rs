@@ -5,21 +5,17 @@
 
 use std::{
     ffi::OsStr,
-    fs::{self, File},
+    fs,
     io::{BufRead, BufReader, ErrorKind},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
+use harness::{Node, Process};
 use xtask::{install, shell};
 
 use crate::DEADLINE;
-
-/// The pause between two looks at a node that is to become ready.
-const POLL: Duration = Duration::from_millis(100);
 
 /// A Python program that fails unless the node has samples of its queues' lengths.
 const HAS_SAMPLES: &str = r#"
@@ -37,7 +33,7 @@ pub(super) const NODE: &str = "node1";
 pub(super) struct Site {
     /// Keeps the network: it is gone with its last process.
     keeper: Child,
-    node: Child,
+    node: Process,
     folder: PathBuf,
     broker: PathBuf,
     /// The command that runs another one inside the network namespace.
@@ -52,16 +48,13 @@ impl Site {
             _ => fs::create_dir_all(folder)?,
         }
         let (keeper, enter) = network()?;
-        let log = File::create(folder.join("log"))?;
-        let mut server = within(&enter, broker);
-        server.arg("server").current_dir(folder).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        let listen = [("AMQP", "127.0.0.1:5672"), ("HTTP", "127.0.0.1:15672"), ("PEER", "127.0.0.1:25672")];
-        server.envs(listen.map(|(what, address)| (format!("QUORATE_LISTEN_{what}"), address)));
-        server.env("QUORATE_NODE_NAME", NODE).env("QUORATE_NODE_DATA_DIR", folder.join("data"));
-        server.env(xtask::cluster::STATE_HOME, folder);
-        let node = server.spawn().with_context(|| format!("cannot start {}", broker.display()))?;
-        let mut site = Site { keeper, node, folder: folder.to_owned(), broker: broker.to_owned(), enter };
-        site.wait()?;
+        let [amqp, http, peer] = [5672, 15672, 25672].map(|port| format!("127.0.0.1:{port}"));
+        let (folder, state_home) = (folder.to_owned(), Some(folder.to_owned()));
+        let place = Node { name: NODE.to_owned(), folder, state_home, amqp, http, peer };
+        place.configure("")?;
+        let node = Process::spawn(&mut place.wrapped(within(&enter, broker), "server"), &place.log_file())?;
+        let site = Site { keeper, node, folder: place.folder, broker: broker.to_owned(), enter };
+        site.node.until(DEADLINE, || shell::quiet(site.command(broker).arg("healthcheck")))?;
         Ok(site)
     }
 
@@ -81,36 +74,14 @@ impl Site {
 
     /// Waits for the node's first sample of its statistics, which takes up to five seconds. Needs `python3`.
     pub(super) fn wait_for_statistics(&self) -> Result<()> {
-        let begin = Instant::now();
-        while let Err(error) = shell::quiet(self.command("python3").args(["-c", HAS_SAMPLES])) {
-            ensure!(begin.elapsed() < DEADLINE, "the node has no statistics: {error:#}");
-            thread::sleep(POLL);
-        }
-        Ok(())
-    }
-
-    fn wait(&mut self) -> Result<()> {
-        let begin = Instant::now();
-        let mut question = self.command(&self.broker);
-        question.arg("healthcheck");
-        while shell::quiet(&mut question).is_err() {
-            let log = || fs::read_to_string(self.folder.join("log")).unwrap_or_default();
-            if let Some(status) = self.node.try_wait()? {
-                bail!("the node ended with {status}:\n{}", log());
-            }
-            ensure!(begin.elapsed() < DEADLINE, "the node is not ready:\n{}", log());
-            thread::sleep(POLL);
-        }
-        Ok(())
+        self.node.until(DEADLINE, || shell::quiet(self.command("python3").args(["-c", HAS_SAMPLES])))
     }
 }
 
 impl Drop for Site {
     fn drop(&mut self) {
-        for child in [&mut self.node, &mut self.keeper] {
-            child.kill().ok();
-            child.wait().ok();
-        }
+        self.keeper.kill().ok();
+        self.keeper.wait().ok();
     }
 }
 

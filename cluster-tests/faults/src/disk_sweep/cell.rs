@@ -6,6 +6,7 @@
 use std::fmt;
 
 use super::{Family, Harm, Kind};
+use crate::cover;
 
 /// One experiment of the sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,6 +145,28 @@ impl Cell {
         SAMPLE.contains(&self.0) && self.1 == Disks::Roomy
     }
 
+    /// Returns what a sample has to cover: the pairs of the cell's dimensions. All harmless files count as one kind, and each of
+    /// them is damaged at least once.
+    pub(crate) fn features(self) -> Vec<String> {
+        let disks = format!("{:?}", self.1);
+        let damaged = |Damage { kind, harm, state }, victim: String| {
+            let class = if kind.is_harmless(harm) { "harmless".to_owned() } else { kind.to_string() };
+            let pairs = cover::pairs("damage", &[class, harm.to_string(), victim, format!("{state:?}")]);
+            [pairs, vec![kind.to_string()]].concat()
+        };
+        match self.0 {
+            Case::Replicated(damage, role) => damaged(damage, format!("{role:?}")),
+            Case::Single(damage) => damaged(damage, "single".to_owned()),
+            Case::Bodies { kind, victims, finder } => {
+                cover::pairs("bodies", &[kind.to_string(), victims.to_string(), format!("{finder:?}"), disks])
+            }
+            Case::Outage(Outage { kind, victims, state, is_long }) => {
+                cover::pairs("outage", &[kind.to_string(), format!("{victims} {is_long}"), format!("{state:?}"), disks])
+            }
+            Case::PeerDown(..) | Case::Killed(_) | Case::NoRoom(_) => vec![self.to_string()],
+        }
+    }
+
     pub(super) fn nodes(self) -> usize {
         if matches!(self.0, Case::Single(_)) { 1 } else { 3 }
     }
@@ -180,5 +203,17 @@ mod tests {
         assert_eq!(names.len(), cells.len());
         assert!(names.contains("S18-sweep-rbody-eio-leader-running"));
         assert_eq!(cells.iter().filter(|cell| cell.is_quick()).count(), SAMPLE.len());
+    }
+
+    #[test]
+    fn a_quarter_of_the_cells_do_each_harm_to_each_file_with_data() {
+        let sample = cover::sample(&cells(), 1, Cell::features);
+        assert!(sample.len() * 4 < cells().len(), "{}", sample.len());
+        let names: Vec<String> = sample.iter().map(Cell::to_string).collect();
+        for kind in Kind::ALL.into_iter().filter(|kind| kind.is_data()) {
+            for start in Harm::ALL.map(|harm| format!("S18-sweep-{kind}-{harm}-").to_lowercase()) {
+                assert!(names.iter().any(|name| name.to_lowercase().starts_with(&start)), "{start}");
+            }
+        }
     }
 }

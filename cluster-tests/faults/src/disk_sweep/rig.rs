@@ -52,8 +52,6 @@ const FILLED_TIGHT: Variables = &[
 /// The size of a tight disk, and of the backlog that lies on it. Unit: MiB.
 const TIGHT_MIB: u64 = 600;
 const BACKLOG_MIB: u64 = 130;
-/// The distance between the ports of two rigs.
-const PORT_STEP: u16 = 10;
 /// The portions of messages in each of the two generations of files. The small ones fill several blocks of a table.
 const PORTIONS: usize = 10;
 
@@ -82,7 +80,6 @@ impl Rig {
             shim: Some(setting.shim.clone()),
             settings: SMALL,
             variables: FILLING,
-            port_offset: number * PORT_STEP,
             old_binary: None,
         };
         let world = World::build(&setting.world.join(format!("rig{number:02}")), &setting.binary, shape, setting.seed)?;

@@ -1,17 +1,12 @@
 //! Waits for conditions while nodes restart by themselves, and tells a passing failure from a broken promise.
 
-use std::{
-    fmt, thread,
-    time::{Duration, Instant},
-};
+use std::{fmt, time::Duration};
 
 use anyhow::Result;
 
 /// The time in which a condition must come to hold. It is shorter than the minute for which a node puts off a second
 /// recovery, since one fault must not need two.
 const TIMEOUT: Duration = Duration::from_secs(50);
-/// The pause between two attempts.
-const POLL: Duration = Duration::from_millis(40);
 
 /// A failure that no later attempt can make good.
 #[derive(Debug)]
@@ -32,15 +27,10 @@ pub(super) fn require(holds: bool, failure: impl FnOnce() -> String) -> Result<(
 
 /// Repeats an attempt until it succeeds. Returns its error if that is from [`require`], or once the time is over.
 pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        match attempt() {
-            Ok(value) => return Ok(value),
-            Err(error) if error.is::<Violation>() => return Err(error),
-            Err(error) if Instant::now() > deadline => return Err(error.context(format!("after {TIMEOUT:?}"))),
-            Err(_) => thread::sleep(POLL),
-        }
-    }
+    harness::until(TIMEOUT, || match attempt() {
+        Err(error) if !error.is::<Violation>() => Err(error),
+        result => Ok(result),
+    })?
 }
 
 #[cfg(test)]

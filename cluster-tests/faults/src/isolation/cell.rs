@@ -113,6 +113,11 @@ impl Cell {
         let [scenario, _, column] = self.1;
         [self.to_string(), format!("{scenario}-{column}")]
     }
+
+    /// Returns what a sample has to cover: each row and each column.
+    pub(crate) fn features(self) -> Vec<String> {
+        self.1[1..].iter().map(|name| (*name).to_owned()).collect()
+    }
 }
 
 impl fmt::Display for Cell {

@@ -66,7 +66,6 @@ impl Rig {
             shim: None,
             settings: "",
             variables: SETTINGS,
-            port_offset: 0,
             old_binary: None,
         };
         let world = World::build(&setting.world.join("isolation"), &setting.binary, shape, setting.seed)?;

@@ -1,5 +1,10 @@
 //! S21 and S33: the cluster of the last release is upgraded node by node under load, and switches to the newest data format.
 //! Beside the usual clients it has definitions, a backlog, a stream with clients of both protocols, MQTT clients and a shovel.
+//!
+//! Every node must report a hold in `GET /api/upgrade`. In each state of the cluster, the stream's clients make
+//! progress and store offsets and publishing ids under new names, and the backlog grows through a binding. At the end
+//! all of that must be there unchanged, signatures must verify with the key from before, and every node must export the
+//! earlier definitions.
 
 mod backlog;
 mod shovel;

@@ -1,10 +1,10 @@
 //! Nodes that join a running cluster or leave it. They join in the order of their numbers, and leave in reverse.
 
-use std::{fs, net::SocketAddr, thread, time::Instant};
+use std::{fs, net::SocketAddr};
 
 use anyhow::{Result, ensure};
 
-use super::{Node, POLL, READY_TIME_MAX, Version, World, ports};
+use super::{Node, READY_TIME_MAX, Version, World};
 use crate::secure;
 
 /// The reason that a member logs when it refuses a node without TLS.
@@ -40,21 +40,16 @@ impl World {
         fs::create_dir_all(&stranger.folder)?;
         let members: Vec<_> = self.nodes.iter().map(|node| (node.name(), node.peer.clone())).collect();
         stranger.write_config(&members, self.shape.settings)?;
-        ports::wait_free(&stranger.peer)?;
         // A member logs each refusal only now and then, but this one is the first of its kind.
         let reason = if version == Version::Old { NO_TLS } else { OTHER_SECRET };
         let refusals = || self.nodes.iter().map(|node| node.log().matches(reason).count()).sum::<usize>();
-        let (before, deadline) = (refusals(), Instant::now() + READY_TIME_MAX);
+        let before = refusals();
         stranger.start()?;
-        while refusals() == before && Instant::now() < deadline {
-            thread::sleep(POLL);
-        }
-        let found = self.api(1).members();
-        super::node::signal_all("KILL", &Vec::from_iter(stranger.pid()))?;
-        while stranger.pid().is_some() {
-            thread::sleep(POLL);
-        }
-        ensure!(refusals() > before && found? == self.all(), "a stranger is not refused{}", stranger.log_tail());
+        stranger.process()?.until(READY_TIME_MAX, || {
+            ensure!(refusals() > before, "no member has refused the stranger");
+            Ok(())
+        })?;
+        ensure!(self.api(1).members()? == self.all(), "a stranger has joined{}", stranger.log_tail());
         Ok(())
     }
 

@@ -14,12 +14,12 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use xtask::{process, shell};
 
-const BRIDGE: &str = "qfaults0";
-const NAMESPACE: &str = "quorate-faults-";
+use crate::slot;
+
 /// The most nodes of a scenario that needs networks.
 pub(super) const NODES_MAX: usize = 5;
-/// The IP address of the clients and of this program.
-pub(super) const HOST_ADDRESS: &str = "10.77.0.254";
+/// The number in the IP address of the clients and of this program.
+pub(super) const HOST: usize = 254;
 /// The port at which nodes listen for clients.
 pub(super) const AMQP_PORT: u16 = 5672;
 /// The port at which nodes listen for each other.
@@ -50,16 +50,20 @@ pub type Faults = BTreeMap<(End, End), Fate>;
 
 /// The IP address of a node.
 pub(crate) fn address(node: usize) -> String {
-    format!("10.77.0.{node}")
+    format!("10.77.{}.{node}", slot::number())
 }
 
 fn namespace(node: usize) -> String {
-    format!("{NAMESPACE}{node}")
+    format!("quorate-faults-{}-{node}", slot::number())
 }
 
 /// The name of the host's end of a node's link.
 fn link(node: usize) -> String {
-    format!("qfaults-v{node}")
+    format!("{}-v{node}", bridge())
+}
+
+fn bridge() -> String {
+    format!("qfaults{}", slot::number())
 }
 
 /// The command that runs a program in a node's network. The program's path and its arguments follow it.
@@ -70,9 +74,9 @@ pub(super) fn enter(node: usize) -> Vec<String> {
 /// Makes the bridge, and a namespace for each of `nodes` nodes.
 pub(super) fn create(nodes: usize) -> Result<()> {
     ensure!(nodes <= NODES_MAX, "at most {NODES_MAX} nodes");
-    ip(&["link", "add", BRIDGE, "type", "bridge"])?;
-    ip(&["address", "add", &format!("{HOST_ADDRESS}/24"), "dev", BRIDGE])?;
-    ip(&["link", "set", BRIDGE, "up"])?;
+    ip(&["link", "add", &bridge(), "type", "bridge"])?;
+    ip(&["address", "add", &format!("{}/24", address(HOST)), "dev", &bridge()])?;
+    ip(&["link", "set", &bridge(), "up"])?;
     (1..=nodes).try_for_each(create_node)
 }
 
@@ -80,7 +84,7 @@ fn create_node(node: usize) -> Result<()> {
     let (name, link) = (namespace(node), link(node));
     ip(&["netns", "add", &name])?;
     ip(&["link", "add", &link, "type", "veth", "peer", "name", "eth0", "netns", &name])?;
-    ip(&["link", "set", &link, "master", BRIDGE, "up"])?;
+    ip(&["link", "set", &link, "master", &bridge(), "up"])?;
     ip(&["-n", &name, "address", "add", &format!("{}/24", address(node)), "dev", "eth0"])?;
     ip(&["-n", &name, "link", "set", "eth0", "up"])?;
     ip(&["-n", &name, "link", "set", "lo", "up"])
@@ -106,6 +110,7 @@ pub(super) fn apply(node: usize, faults: &Faults, detours: &[(usize, u16)]) -> R
 /// to clients are dropped where they start.
 fn rules(node: usize, faults: &Faults, detours: &[(usize, u16)]) -> String {
     let (mut input, mut output, mut nat) = (String::new(), String::new(), String::new());
+    let host = address(HOST);
     for ((from, to), fate) in faults {
         let drop = match fate {
             Fate::Cut => "drop".to_owned(),
@@ -115,17 +120,17 @@ fn rules(node: usize, faults: &Faults, detours: &[(usize, u16)]) -> String {
         let line = match (from, to) {
             (End::Node(other), End::Node(to)) if *to == node => writeln!(input, "ip saddr {} {drop}", address(*other)),
             (End::Clients, End::Node(to)) if *to == node => {
-                writeln!(input, "ip saddr {HOST_ADDRESS} tcp dport {AMQP_PORT} {drop}")
+                writeln!(input, "ip saddr {host} tcp dport {AMQP_PORT} {drop}")
             }
             (End::Node(from), End::Clients) if *from == node => {
-                writeln!(output, "ip daddr {HOST_ADDRESS} tcp sport {AMQP_PORT} {drop}")
+                writeln!(output, "ip daddr {host} tcp sport {AMQP_PORT} {drop}")
             }
             _ => Ok(()),
         };
         line.expect("text can be written to a string");
     }
     for (to, port) in detours {
-        let line = format!("ip daddr {} tcp dport {PEER_PORT} dnat to {HOST_ADDRESS}:{port}\n", address(*to));
+        let line = format!("ip daddr {} tcp dport {PEER_PORT} dnat to {host}:{port}\n", address(*to));
         nat.push_str(&line);
     }
     format!(
@@ -155,8 +160,8 @@ pub(super) fn sweep() {
         }
         ip(&["netns", "delete", &name]).ok();
     }
-    if std::path::Path::new("/sys/class/net").join(BRIDGE).exists() {
-        ip(&["link", "delete", BRIDGE]).ok();
+    if std::path::Path::new("/sys/class/net").join(bridge()).exists() {
+        ip(&["link", "delete", &bridge()]).ok();
     }
 }
 

@@ -1,16 +1,16 @@
 //! One node: its files and its process.
 
 use std::{
-    fs::{self, File},
+    fs,
     net::SocketAddr,
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
-    sync::{Mutex, PoisonError},
+    process::{Command, ExitStatus},
 };
 
 use anyhow::{Context, Result, ensure};
-use xtask::{cluster::STATE_HOME, process, shell};
+use harness::{Process, STATE_HOME};
+use xtask::{process, shell};
 
 use crate::{host::Need, secure};
 
@@ -21,21 +21,8 @@ use super::{
     shim::{self, Shim},
 };
 
-/// The ports before the first node's, for AMQP, HTTP and peers, when nodes share this machine's own network: the node's
-/// number is added to each.
-const LOOPBACK: [u16; 3] = [10_671, 20_671, 30_671];
-/// The same for the stream protocol.
-const STREAM_PORT: u16 = 10_551;
-/// The same for MQTT.
-const MQTT_PORT: u16 = 10_561;
-/// The same for STOMP.
-const STOMP_PORT: u16 = 10_571;
-/// The same for ZeroMQ.
-const ZEROMQ_PORT: u16 = 10_581;
 /// The secret of a cluster that the tested version founds.
 const SECRET: &str = "the secret of the fault tests";
-/// The number of lines that are shown of a log.
-const LOG_TAIL_LINES: usize = 20;
 
 #[derive(Debug)]
 pub(super) struct Node {
@@ -55,9 +42,8 @@ pub(super) struct Node {
     pub variables: Variables,
     /// Nodes of a release have none: they agree on one when they are upgraded.
     pub secret: Option<String>,
-    /// The node's process. It is behind a lock since even asking whether it runs may change it: that reaps a process
-    /// that has ended.
-    process: Mutex<Option<Child>>,
+    /// The last process, which may have ended.
+    process: Option<Process>,
 }
 
 impl Node {
@@ -66,8 +52,7 @@ impl Node {
         let [amqp, http, peer] = if has_network {
             [net::AMQP_PORT, 15672, net::PEER_PORT].map(|port| format!("{}:{port}", net::address(number)))
         } else {
-            let last = u16::try_from(number).expect("there are few nodes");
-            LOOPBACK.map(|port| format!("127.0.0.1:{}", port + shape.port_offset + last))
+            [(); 3].map(|()| harness::free_address())
         };
         Node {
             number,
@@ -85,27 +70,27 @@ impl Node {
             shim: None,
             variables: shape.variables,
             secret: shape.old_binary.is_none().then(|| SECRET.to_owned()),
-            process: Mutex::new(None),
+            process: None,
         }
     }
 
     pub(super) fn listen_for_streams(&mut self) {
-        self.stream = Some(self.address(STREAM_PORT));
+        self.stream = Some(self.free_address());
     }
 
     pub(super) fn listen_for_mqtt(&mut self) {
-        self.mqtt = Some(self.address(MQTT_PORT));
+        self.mqtt = Some(self.free_address());
     }
 
     pub(super) fn listen_for_all_protocols(&mut self) {
         self.listen_for_streams();
         self.listen_for_mqtt();
-        self.stomp = Some(self.address(STOMP_PORT));
-        self.zeromq = Some(self.address(ZEROMQ_PORT));
+        self.stomp = Some(self.free_address());
+        self.zeromq = Some(self.free_address());
     }
 
-    fn address(&self, base_port: u16) -> SocketAddr {
-        SocketAddr::new(self.amqp.ip(), base_port + u16::try_from(self.number).expect("there are few nodes"))
+    fn free_address(&self) -> SocketAddr {
+        SocketAddr::new(self.amqp.ip(), harness::free_port())
     }
 
     pub(super) fn name(&self) -> String {
@@ -146,7 +131,6 @@ impl Node {
 
     pub(super) fn start(&mut self) -> Result<()> {
         ensure!(self.pid().is_none(), "node{} runs already", self.number);
-        let log = File::options().create(true).append(true).open(self.log_file())?;
         let mut line = if self.has_network { net::enter(self.number) } else { Vec::new() };
         line.push(self.binary.to_str().context("the broker's path is not UTF-8")?.to_owned());
         let (program, args) = line.split_first().context("a program")?;
@@ -165,34 +149,32 @@ impl Node {
         command.envs(self.stomp.map(|address| ("QUORATE_LISTEN_STOMP", address.to_string())));
         command.envs(self.zeromq.map(|address| ("QUORATE_LISTEN_ZEROMQ", address.to_string())));
         // A group of its own: Ctrl-C is for this program, which ends the nodes.
-        command.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).process_group(0);
-        let child = command.spawn().with_context(|| format!("cannot start node{}", self.number))?;
-        *self.process.lock().unwrap_or_else(PoisonError::into_inner) = Some(child);
+        self.process = Some(Process::spawn(command.process_group(0), &self.log_file())?);
         Ok(())
+    }
+
+    /// Returns the node's last process.
+    pub(super) fn process(&self) -> Result<&Process> {
+        self.process.as_ref().with_context(|| format!("node{} was never started", self.number))
     }
 
     /// Returns the id of the node's process while it runs.
     pub(super) fn pid(&self) -> Option<u32> {
-        let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
-        let child = process.as_mut()?;
-        matches!(child.try_wait(), Ok(None)).then(|| child.id())
+        self.process.as_ref()?.pid()
     }
 
     /// Returns the status with which the node's last process has ended; `None` while it runs.
     pub(super) fn exit_status(&self) -> Option<ExitStatus> {
-        self.process.lock().unwrap_or_else(PoisonError::into_inner).as_mut()?.try_wait().ok()?
+        self.process.as_ref()?.exit_status()
     }
 
     /// Returns the node's whole log.
     pub(super) fn log(&self) -> String {
-        String::from_utf8_lossy(&fs::read(self.log_file()).unwrap_or_default()).into_owned()
+        self.process.as_ref().map(Process::log).unwrap_or_default()
     }
 
     pub(super) fn log_tail(&self) -> String {
-        let log = self.log();
-        let lines = log.lines().collect::<Vec<_>>();
-        let tail = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
-        format!("; the end of {}:\n{}", self.log_file().display(), tail.join("\n"))
+        format!("; {}", harness::log_tail(&self.log_file()))
     }
 }
 
@@ -204,13 +186,14 @@ pub(super) fn signal_all(name: &str, pids: &[u32]) -> Result<()> {
 
 /// Kills processes of an earlier run whose configuration lies in the folder.
 pub(super) fn sweep(folder: &Path) {
-    let marker = folder.to_string_lossy();
+    // With the slash, since the folder of another run may begin with the same name.
+    let marker = format!("{}/", folder.display());
     let Ok(processes) = fs::read_dir("/proc") else { return };
     for entry in processes.flatten() {
         let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok()) else { continue };
         let Ok(line) = fs::read(entry.path().join("cmdline")) else { continue };
         let line = String::from_utf8_lossy(&line).into_owned();
-        if line.contains("--config\0") && line.contains(&*marker) {
+        if line.contains("--config\0") && line.contains(&marker) {
             process::signal(pid, "KILL").ok();
         }
     }

@@ -1,17 +1,11 @@
 //! Certificates that the nodes of one cluster show each other, by two authorities. They can be changed while nodes run.
 
-use std::{
-    fs,
-    path::PathBuf,
-    process::Command,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{fs, path::PathBuf, process::Command, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use xtask::shell;
 
-use super::{POLL, World, net, node::signal_all};
+use super::{World, net, node::signal_all};
 use crate::secure;
 
 /// How long a node may take to use new files after it is told to look.
@@ -119,12 +113,10 @@ fn look(world: &World, nodes: &[usize]) -> Result<()> {
     let before: Vec<usize> = nodes.iter().map(looks).collect();
     let pids: Vec<u32> = nodes.iter().filter_map(|node| world.nodes[node - 1].pid()).collect();
     signal_all("HUP", &pids)?;
-    let deadline = Instant::now() + LOOK_TIME_MAX;
-    for (node, before) in nodes.iter().zip(before) {
-        while looks(node) == before {
-            ensure!(Instant::now() < deadline, "node{node} does not look at its certificates");
-            thread::sleep(POLL);
-        }
-    }
-    Ok(())
+    nodes.iter().zip(before).try_for_each(|(node, before)| {
+        harness::until(LOOK_TIME_MAX, || {
+            ensure!(looks(node) != before, "node{node} does not look at its certificates");
+            Ok(())
+        })
+    })
 }

@@ -3,20 +3,17 @@
 use std::{fs, net::SocketAddr, process::Command};
 
 use anyhow::Result;
-use xtask::{cluster::STATE_HOME, shell};
+use harness::STATE_HOME;
+use xtask::shell;
 
-use super::{Delay, Faults, Node, Shape, World, ports};
+use super::{Delay, Faults, Node, Shape, World};
 use crate::host::Need;
-
-/// Keeps the node's ports apart from those of the world's nodes.
-const PORT_OFFSET: u16 = 10;
 
 impl World {
     /// Restores an archive, passes the AMQP address of the restored node to `read`, and kills that node.
     pub(crate) fn with_restored<T>(&self, archive: &[u8], read: impl FnOnce(SocketAddr) -> Result<T>) -> Result<T> {
         let folder = self.node(1).folder.with_file_name("restored");
-        let shape =
-            Shape { nodes: 1, members: 1, need: Need::Processes, port_offset: PORT_OFFSET, ..self.shape.clone() };
+        let shape = Shape { nodes: 1, members: 1, need: Need::Processes, ..self.shape.clone() };
         let node = Node::new(&folder, &self.binary, 1, &shape);
         fs::create_dir_all(&node.folder)?;
         node.write_config(&[(node.name(), node.peer.clone())], shape.settings)?;
@@ -26,7 +23,6 @@ impl World {
         shell::quiet(
             restore.env(STATE_HOME, &node.folder).arg("restore").arg(file).arg("--config").arg(node.config_file()),
         )?;
-        ports::wait_free(&node.peer)?;
         let mut restored = World {
             shape,
             nodes: vec![node],

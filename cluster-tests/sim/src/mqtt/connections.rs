@@ -1,4 +1,11 @@
 //! Follows each connection until its node has dropped it. Checks takeovers, and decides which DISCONNECTs forbid a will.
+//!
+//! - No will arrives after a normal DISCONNECT, unless the node was disturbed and unreachable, knew no leader, needed 3
+//!   s, or had closed for a failure, or an earlier CONNECT was in flight.
+//! - At a CONNACK, the client id's earlier connections are closed. If one of the two nodes was disturbed, or the
+//!   CONNECT took 3 s, they are closed after the faults.
+//!
+//! A node counts as disturbed while it is down or has a broken link, and for 14 s after a network fault.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -1,4 +1,10 @@
 //! Records the messages and wills of the devices, and checks their deliveries. A payload is the number of its message.
+//!
+//! - A persistent session is resumed, and gets every acknowledged message that was sent after its SUBACK.
+//! - Messages at QoS 2 and wills arrive once, and acknowledged messages at QoS 2 in their publisher's order, except in
+//!   seeds in which the only good copies are away.
+//! - A will arrives after an abnormal end, unless it has a delay within which the session is resumed.
+//! - A new subscriber gets no retained message older than the last acknowledged one, and ends with that or a later one.
 
 #[cfg(test)]
 mod tests;

@@ -2,21 +2,19 @@
 
 use std::{
     fs,
-    net::{Ipv4Addr, TcpListener},
+    net::SocketAddr,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::Command,
+    time::Duration,
 };
 
-use anyhow::{Context, Result, bail, ensure};
-use xtask::{http, process, shell};
+use anyhow::{Context, Result, ensure};
+use harness::{Node, Process};
+use xtask::shell;
 
-/// How long a node may take to start.
-const START: Duration = Duration::from_secs(30);
-/// The pause between two looks at it.
-const POLL: Duration = Duration::from_millis(100);
+/// How long a node may take to stop.
+const STOP: Duration = Duration::from_secs(60);
 /// Starts the node with the processes of this machine in sight, as on any other; they vanish with it.
 const ENTER: &str = r#"mount -t proc proc "$0/proc" && exec chroot --userspec=quorate:quorate "$0" "$@""#;
 const SETTINGS: &str = "etc/quorate/quorate.toml";
@@ -24,7 +22,7 @@ const SETTINGS: &str = "etc/quorate/quorate.toml";
 /// The folder, and the node in it.
 pub(super) struct Machine {
     root: PathBuf,
-    node: Option<Child>,
+    node: Option<Process>,
 }
 
 impl Machine {
@@ -79,29 +77,19 @@ impl Machine {
 
     /// Starts the node as its unit does, but for the ports; returns that for clients.
     pub(super) fn start(&mut self) -> Result<u16> {
-        let [amqp, http, peer] = free_ports()?;
-        let address = |port: u16| format!("127.0.0.1:{port}");
-        let log = fs::File::create(self.root.with_extension("log")).context("cannot write the node's log")?;
+        let place = Node::new(&self.root, "node");
         let mut node = Command::new("unshare");
         node.args(["--mount", "sh", "-c", ENTER]).arg(&self.root);
         node.args(["/usr/bin/quorate", "server", "--config", "/etc/quorate/quorate.toml"]);
-        node.args(["--amqp", &address(amqp), "--http", &address(http), "--peer", &address(peer)]);
-        self.node = Some(node.stdin(Stdio::null()).stderr(log).spawn().context("cannot start the node")?);
-        let deadline = Instant::now() + START;
-        while !http::get(&address(http), "/health/ready").is_ok_and(|(status, _)| status == 200) {
-            if Instant::now() > deadline {
-                bail!("the node is not ready: see {}", self.root.with_extension("log").display());
-            }
-            thread::sleep(POLL);
-        }
-        Ok(amqp)
+        node.args(["--amqp", &place.amqp, "--http", &place.http, "--peer", &place.peer]);
+        place.wait_ready(self.node.insert(Process::spawn(&mut node, &self.root.with_extension("log"))?))?;
+        Ok(place.amqp.parse::<SocketAddr>()?.port())
     }
 
     /// Stops the node as systemd does.
     pub(super) fn stop(&mut self) -> Result<()> {
-        let Some(mut node) = self.node.take() else { return Ok(()) };
-        process::signal(node.id(), "TERM")?;
-        let status = node.wait().context("cannot wait for the node")?;
+        let Some(node) = self.node.take() else { return Ok(()) };
+        let status = node.stop(STOP)?;
         ensure!(status.success(), "the node ended with {status}");
         Ok(())
     }
@@ -110,24 +98,4 @@ impl Machine {
     pub(super) fn delete(&self) -> Result<()> {
         fs::remove_dir_all(&self.root).with_context(|| format!("cannot delete {}", self.root.display()))
     }
-}
-
-impl Drop for Machine {
-    fn drop(&mut self) {
-        if let Some(node) = &mut self.node {
-            // The trial has failed already.
-            node.kill().and_then(|()| node.wait()).ok();
-        }
-    }
-}
-
-/// Ports that nobody listens at. All are held until the last is found, so that they differ.
-fn free_ports() -> Result<[u16; 3]> {
-    let bind = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no port is free");
-    let held = [bind()?, bind()?, bind()?];
-    let mut ports = [0; 3];
-    for (port, listener) in ports.iter_mut().zip(&held) {
-        *port = listener.local_addr()?.port();
-    }
-    Ok(ports)
 }

@@ -1,6 +1,8 @@
 /** A cluster of three real nodes on loopback, in a folder of its own. */
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { createSocket } from "node:dgram";
+import { type EventEmitter, once } from "node:events";
 import { createWriteStream, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -8,6 +10,9 @@ import { join } from "node:path";
 const NAMES = ["n1", "n2", "n3"] as const;
 export type NodeName = (typeof NAMES)[number];
 const READY_MS = 40_000;
+const FIRST_PORT = 10_000;
+const LAST_PORT = 15_000;
+const BLOCK = 20;
 
 interface Ports {
   amqp: number;
@@ -115,19 +120,29 @@ export async function until(what: string, is: () => Promise<boolean>, withinMs =
   }
 }
 
-/** Asks the system for ports that nobody uses, all at once so that they differ. */
+/** Returns ports that no other test on this machine has, by the rule of `cluster-tests/harness/src/ports.rs`. */
 export async function freePorts(many: number): Promise<number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: many }, async () => {
-      const server = createServer();
-      await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-      return server;
-    }),
-  );
-  const ports = servers.map((server) => {
-    const address = server.address();
-    return typeof address === "object" && address !== null ? address.port : 0;
-  });
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  const ports: number[] = [];
+  for (let first = FIRST_PORT; first < LAST_PORT && ports.length < many; first += BLOCK) {
+    const claim = createSocket("udp4").bind(first, "127.0.0.1").unref();
+    if (!(await listens(claim))) {
+      claim.close();
+      continue;
+    }
+    for (let port = first; port < first + BLOCK && ports.length < many; port++) {
+      const server = createServer().listen(port, "127.0.0.1");
+      if (!(await listens(server))) continue;
+      await once(server.close(), "close");
+      ports.push(port);
+    }
+  }
+  if (ports.length < many) throw new Error("all ports are taken: stop other tests on this machine");
   return ports;
+}
+
+function listens(socket: EventEmitter): Promise<boolean> {
+  return once(socket, "listening").then(
+    () => true,
+    () => false,
+  );
 }

@@ -1,8 +1,7 @@
 //! Nodes, each in a runtime of its own, so that one can be killed with everything that it runs.
 
 use std::{
-    collections::BTreeSet,
-    net::{SocketAddr, TcpListener},
+    net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -10,7 +9,6 @@ use std::{
 use bytes::Bytes;
 use capabilities::DataFormat;
 use metadata::Reply;
-use parking_lot::Mutex;
 use queue::{Command, Enqueue, EnqueueRun, QueueConfig, QueueStats};
 use replication::{
     Checkpoints, ClusterError, Config, Environment, Founder, GroupThreads, Groups, Hints, Joined, Metadata, Recovered,
@@ -41,17 +39,6 @@ pub(crate) const TIMERS: Timers = Timers {
     replace_after: Duration::from_secs(1),
     heal_after: Duration::ZERO,
 };
-
-/// Returns a free address, and never the same twice: tests run in parallel, and a killed node needs its port again.
-fn unused_address() -> SocketAddr {
-    static ASSIGNED: Mutex<BTreeSet<SocketAddr>> = Mutex::new(BTreeSet::new());
-    loop {
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        if ASSIGNED.lock().insert(address) {
-            return address;
-        }
-    }
-}
 
 /// What a node keeps when it is killed.
 enum Disk {
@@ -168,7 +155,7 @@ impl Cluster {
 
     fn next_address(&self) -> Founder {
         let name = format!("node-{}", self.addresses.len() + 1);
-        Founder { name, address: unused_address().to_string() }
+        Founder { name, address: harness::free_address() }
     }
 
     /// Another node, with an empty disk, that knows the founders; it joins.
@@ -244,7 +231,7 @@ impl Cluster {
                 let (config, store, shutdown) = (config.clone(), Arc::clone(&store), shutdown.clone());
                 let joined = Joined::join_hinted(hints, config, listen, store, shutdown, &|_| {}).await;
                 match joined {
-                    // Somebody's outgoing connection may have been given the port.
+                    // A killed node's listener may not be closed yet.
                     Err(StartError::Listen { .. }) if start.elapsed() < DEADLINE => tokio::task::yield_now().await,
                     joined => break joined.unwrap(),
                 }

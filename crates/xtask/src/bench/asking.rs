@@ -9,8 +9,7 @@ use std::{
 };
 
 use anyhow::{Result, anyhow, ensure};
-
-use crate::http;
+use harness::http;
 
 /// What is asked, in turn, each time of another node.
 const PATHS: [&str; 5] =

@@ -10,10 +10,10 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use harness::http;
 use serde::Deserialize;
 
 use super::{asking::LOGIN, load::SETTLING};
-use crate::http;
 
 /// How long the handovers may take after [`SETTLING`]. Nodes put them off while their disk is slow.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -18,7 +18,7 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
 use super::{
-    BenchArgs, Broker, PORT_OFFSET, RABBITMQ, Series, end,
+    BenchArgs, Broker, RABBITMQ, Series, cluster_spec, end,
     load::Generator,
     memory, table, take_turns,
     work::{self, Work},
@@ -83,7 +83,7 @@ struct Bench<'a> {
 pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs) -> Result<()> {
     ensure!(args.against.as_ref().is_none_or(|other| other == RABBITMQ), "with --mqtt, --against takes no URIs");
     let settings = format!("\n[mqtt]\nprefetch = {PREFETCH}\n");
-    let spec = ClusterSpec { settings, has_all_protocols: true, ..ClusterSpec::beside(root, "bench", PORT_OFFSET) };
+    let spec = ClusterSpec { settings, has_all_protocols: true, ..cluster_spec(root, "bench") };
     let bench = Bench { cluster: Cluster::new(spec), binary, args };
     let result = bench.measure();
     end(&bench.cluster, &result).and(result)

@@ -13,12 +13,12 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use super::{
-    BenchArgs, Broker, PORT_OFFSET, end,
+    BenchArgs, Broker, cluster_spec, end,
     load::Generator,
     outcome::{Outcome, Spread},
 };
 use crate::{
-    cluster::{Cluster, ClusterSpec, NODES},
+    cluster::{Cluster, NODES},
     shell,
 };
 
@@ -29,7 +29,7 @@ const READ_BYTES: usize = 256 * 1024;
 
 /// Fills a stream with so many messages by each protocol, and prints the figures of its replays.
 pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs, messages: u32) -> Result<()> {
-    let cluster = Cluster::new(ClusterSpec::beside(root, "bench", PORT_OFFSET));
+    let cluster = Cluster::new(cluster_spec(root, "bench"));
     let port = cluster.spec().stream_port(1).context("the cluster does not serve the stream protocol")?;
     let mut protocols = vec![("AMQP", String::new()), ("stream protocol", format!("--stream-ports {port}"))];
     protocols.retain(|(name, _)| args.wants(name));

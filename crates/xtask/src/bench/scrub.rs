@@ -3,21 +3,19 @@
 use std::{path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
+use harness::http;
 
 use super::{
-    BenchArgs, Broker, PORT_OFFSET, Series, asking::LOGIN, end, load::Generator, outcome::Outcome, table, work::Work,
+    BenchArgs, Broker, Series, asking::LOGIN, cluster_spec, end, load::Generator, outcome::Outcome, table, work::Work,
 };
-use crate::{
-    cluster::{Cluster, ClusterSpec},
-    http, shell,
-};
+use crate::{cluster::Cluster, shell};
 
 /// The messages of 1 KiB that wait in a queue, for each second of a load. A scrub reads about 4,000 a second.
 const BACKLOG_PER_SECOND: u64 = 20_000;
 
 /// Runs the loads, and prints their table.
 pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs, series: &mut [Series]) -> Result<()> {
-    let cluster = Cluster::new(ClusterSpec::beside(root, "bench", PORT_OFFSET));
+    let cluster = Cluster::new(cluster_spec(root, "bench"));
     let result = compare(&cluster, binary, args, series);
     end(&cluster, &result)?;
     println!("\n{}", table::render(series, "scrub : no scrub"));

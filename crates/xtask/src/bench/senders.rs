@@ -4,7 +4,7 @@ use std::{path::Path, process::Command};
 
 use anyhow::Result;
 
-use super::{BenchArgs, Broker, PORT_OFFSET, Series, end, table, work::Work};
+use super::{BenchArgs, Broker, Series, cluster_spec, end, table, work::Work};
 use crate::{
     cluster::{Cluster, ClusterSpec},
     shell,
@@ -16,9 +16,8 @@ const TURNS: [Option<&str>; 4] = [Some("off"), Some("headers"), Some("signed"), 
 /// Runs the loads, and prints the tables of each.
 pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs, works: &[&'static Work]) -> Result<()> {
     let settings = "\n[senders]\nrecord = false\n".to_owned();
-    let without =
-        Cluster::new(ClusterSpec { settings, ..ClusterSpec::beside(root, "bench-without", PORT_OFFSET + 100) });
-    let with = Cluster::new(ClusterSpec::beside(root, "bench", PORT_OFFSET));
+    let without = Cluster::new(ClusterSpec { settings, ..cluster_spec(root, "bench-without") });
+    let with = Cluster::new(cluster_spec(root, "bench"));
     let result = works.iter().try_for_each(|work| compare([&with, &without], binary, args, work));
     [end(&with, &result), end(&without, &result), result].into_iter().collect()
 }

@@ -3,9 +3,9 @@
 //! The kernel's count for a process is of no use: it includes a whole folio for each small write.
 
 use anyhow::{Context, Result, ensure};
+use harness::http;
 
 use super::{Broker, activity::Busiest, relay::Relay};
-use crate::http;
 
 /// The counters of a node's store that together are all bytes that RocksDB writes. Those of flushes and compactions
 /// include blob files.

@@ -61,8 +61,8 @@ mod tests {
 
     #[test]
     fn files_with_any_name_fit_into_a_uri() {
-        let spec = ClusterSpec::beside(Path::new("/a, b"), "x", 0);
-        let ca = "cacertfile=/a%2C%20b/target/x/certs/ca.pem&";
+        let spec = ClusterSpec::standard(Path::new("/a, b"));
+        let ca = "cacertfile=/a%2C%20b/target/cluster/certs/ca.pem&";
         assert!(uri(&spec, 2).starts_with(&format!("amqps://guest:guest@127.0.0.1:5681/%2F?{ca}")));
     }
 }

@@ -43,7 +43,7 @@ pub struct NodeEntry {
 impl ClusterFile {
     /// Makes the content for a cluster of which no node runs.
     pub fn new(spec: &ClusterSpec) -> Self {
-        let entry = |(node, number): (super::NodeSpec, usize)| NodeEntry {
+        let entry = |(node, number): (harness::Node, usize)| NodeEntry {
             data_dir: node.data_dir().to_string_lossy().into_owned(),
             name: node.name,
             pid: None,
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn what_was_written_is_read_and_nothing_is_read_where_nothing_was_written() {
         let folder = tempfile::tempdir().unwrap();
-        let spec = ClusterSpec::beside(folder.path(), "x", 0);
+        let spec = ClusterSpec::standard(folder.path());
         fs::create_dir_all(&spec.folder).unwrap();
         assert_eq!(ClusterFile::read(&spec).unwrap(), None);
         let mut file = ClusterFile::new(&spec);

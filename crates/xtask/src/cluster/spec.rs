@@ -1,24 +1,27 @@
-//! The files and addresses of a local cluster. Clusters with different folders and port offsets do not meet.
+//! The files and addresses of a local cluster. The standard one has fixed ports, and all others free ones.
 
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
 };
+
+use harness::Node;
 
 use super::certificates;
 
 /// How many nodes a local cluster has.
 pub const NODES: usize = 3;
 
-/// The ports before the first node's: node N listens at each of them plus N plus the cluster's offset.
-const AMQP_PORT: u16 = 5671;
-const HTTP_PORT: u16 = 15671;
-const PEER_PORT: u16 = 25671;
+/// The ports before the first node's: node N listens at each of them plus N.
+const AMQP_PORT: usize = 5671;
+const HTTP_PORT: usize = 15671;
+const PEER_PORT: usize = 25671;
 /// The same for ports with TLS, of which node N has the one plus ten times N: the first node has the usual ports, and
 /// they do not meet the others.
-const AMQPS_PORT: u16 = 5661;
-const HTTPS_PORT: u16 = 15661;
-/// Node N serves the stream protocol at this port plus N plus the cluster's offset.
+const AMQPS_PORT: usize = 5661;
+const HTTPS_PORT: usize = 15661;
+/// Node N serves the stream protocol at this port plus N.
 const STREAM_PORT: usize = 5551;
 /// The same for the listeners that are off by default, each with its key and whether it has TLS.
 const OPTIONAL_PORTS: [(&str, usize, bool); 5] = [
@@ -30,21 +33,19 @@ const OPTIONAL_PORTS: [(&str, usize, bool); 5] = [
 ];
 /// By default, each founding node adds one group for each of its cores, within these bounds (`cluster.shards`).
 const GROUPS_PER_NODE: (usize, usize) = (2, 32);
-/// The offset of the cluster of `cargo xtask bench`.
-pub(crate) const BENCH_PORT_OFFSET: u16 = 3000;
 
 /// A local cluster's folder, name and addresses.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct ClusterSpec {
     /// The folder that holds everything that the cluster writes.
     pub folder: PathBuf,
     /// The cluster's name.
     pub name: String,
-    /// The number that is added to every port.
-    pub port_offset: u16,
+    /// The ports that stand in for the standard ones, each taken at its first use; `None` in the standard cluster.
+    pub free_ports: Option<Arc<Mutex<BTreeMap<usize, u16>>>>,
     /// Lines of every node's configuration file beside the usual ones.
     pub settings: String,
-    /// Gives a cluster of tests ports for the stream protocol. Nodes of the first release do not start with them.
+    /// Gives the nodes ports for the stream protocol.
     pub has_stream_ports: bool,
     /// Gives the nodes ports for MQTT, STOMP and ZeroMQ. Nodes of earlier releases do not start with them.
     pub has_all_protocols: bool,
@@ -52,23 +53,6 @@ pub struct ClusterSpec {
     pub cores: Option<u8>,
     /// Has the nodes reach each other at [`ClusterSpec::relay_address`], where somebody has to pass their bytes on.
     pub is_relayed: bool,
-    /// Keeps the secret and the records of the nodes in the cluster's folder, instead of the user's state directory.
-    pub has_own_state: bool,
-}
-
-/// One node's folder, name and addresses (`host:port`).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeSpec {
-    /// The node's name: `node1`, ...
-    pub name: String,
-    /// The folder that holds the node's configuration, log and data.
-    pub folder: PathBuf,
-    /// The address for AMQP clients.
-    pub amqp: String,
-    /// The address of the HTTP API, with health and metrics.
-    pub http: String,
-    /// The address for the other nodes.
-    pub peer: String,
 }
 
 impl ClusterSpec {
@@ -77,33 +61,37 @@ impl ClusterSpec {
         ClusterSpec {
             folder: root.join("target/cluster"),
             name: "local".to_owned(),
-            port_offset: 0,
+            free_ports: None,
             settings: String::new(),
-            has_stream_ports: false,
+            has_stream_ports: true,
             has_all_protocols: false,
             cores: None,
             is_relayed: false,
-            has_own_state: false,
         }
     }
 
-    /// A cluster for the task of that name, which can run beside the standard one.
-    pub fn beside(root: &Path, name: &str, port_offset: u16) -> Self {
-        let folder = root.join("target").join(name);
-        ClusterSpec { folder, name: name.to_owned(), port_offset, has_own_state: true, ..Self::standard(root) }
+    /// A cluster for the task of that name, with free ports and a secret of its own.
+    pub fn beside(root: &Path, name: &str) -> Self {
+        let (folder, free_ports) = (root.join("target").join(name), Some(Arc::default()));
+        ClusterSpec { folder, name: name.to_owned(), free_ports, has_stream_ports: false, ..Self::standard(root) }
     }
 
     /// The folder, name and addresses of one node, numbered from 1.
-    pub fn node(&self, number: usize) -> NodeSpec {
-        let last = u16::try_from(number).expect("a local cluster has few nodes") + self.port_offset;
+    pub fn node(&self, number: usize) -> Node {
         let name = format!("node{number}");
-        NodeSpec {
-            folder: self.folder.join(&name),
-            name,
-            amqp: format!("127.0.0.1:{}", AMQP_PORT + last),
-            http: format!("127.0.0.1:{}", HTTP_PORT + last),
-            peer: format!("127.0.0.1:{}", PEER_PORT + last),
-        }
+        let [amqp, http, peer] = [AMQP_PORT, HTTP_PORT, PEER_PORT].map(|port| self.address(port + number));
+        let state_home = self.free_ports.is_some().then(|| self.folder.join("state"));
+        Node { folder: self.folder.join(&name), name, state_home, amqp, http, peer }
+    }
+
+    fn port(&self, standard: usize) -> usize {
+        let Some(ports) = &self.free_ports else { return standard };
+        (*ports.lock().unwrap_or_else(PoisonError::into_inner).entry(standard).or_insert_with(harness::free_port))
+            .into()
+    }
+
+    fn address(&self, standard_port: usize) -> String {
+        format!("127.0.0.1:{}", self.port(standard_port))
     }
 
     /// The address at which the others reach a node of a relayed cluster.
@@ -112,7 +100,7 @@ impl ClusterSpec {
     }
 
     /// All nodes, in order.
-    pub fn nodes(&self) -> Vec<NodeSpec> {
+    pub fn nodes(&self) -> Vec<Node> {
         (1..=NODES).map(|number| self.node(number)).collect()
     }
 
@@ -126,19 +114,17 @@ impl ClusterSpec {
         (1..=NODES).map(|number| certificates::uri(self, number)).collect()
     }
 
-    /// A node's port of the stream protocol. The clusters of tests only have one if they ask for it.
+    /// A node's port of the stream protocol, if it has one.
     pub fn stream_port(&self, number: usize) -> Option<usize> {
-        let is_served = self.has_stream_ports || matches!(self.port_offset, 0 | BENCH_PORT_OFFSET);
-        is_served.then(|| STREAM_PORT + number + usize::from(self.port_offset))
+        self.has_stream_ports.then(|| self.port(STREAM_PORT + number))
     }
 
     /// A node's addresses for MQTT, STOMP and ZeroMQ by their keys in `[listen]`; none without `has_all_protocols`.
     pub fn optional_listeners(&self, number: usize, has_tls: bool) -> BTreeMap<String, String> {
-        let address = |port: usize| format!("127.0.0.1:{}", port + number + usize::from(self.port_offset));
         OPTIONAL_PORTS
             .iter()
             .filter(|(_, _, needs_tls)| self.has_all_protocols && (has_tls || !needs_tls))
-            .map(|&(key, port, _)| (key.to_owned(), address(port)))
+            .map(|&(key, port, _)| (key.to_owned(), self.address(port + number)))
             .collect()
     }
 
@@ -159,10 +145,14 @@ impl ClusterSpec {
         self.folder.join("quorate")
     }
 
+    /// The path of a node's own copy of the broker, which is there only if the node runs another one than the cluster.
+    pub fn own_binary(&self, number: usize) -> PathBuf {
+        self.node(number).folder.join("quorate")
+    }
+
     /// The addresses with TLS of one node, for AMQP clients and of the HTTP API.
     pub fn secure_addresses(&self, number: usize) -> [String; 2] {
-        let last = u16::try_from(10 * number).expect("a local cluster has few nodes") + self.port_offset;
-        [AMQPS_PORT, HTTPS_PORT].map(|port| format!("127.0.0.1:{}", port + last))
+        [AMQPS_PORT, HTTPS_PORT].map(|port| self.address(port + 10 * number))
     }
 
     /// The folder with the certificates of a cluster with TLS.
@@ -191,26 +181,14 @@ impl ClusterSpec {
     }
 
     fn config_with(&self, number: usize, listen: &str, sections: &str) -> String {
-        let node = self.node(number);
-        let peer = |number| {
-            let NodeSpec { name, peer, .. } = self.node(number);
-            let peer = if self.is_relayed { self.relay_address(number) } else { peer };
-            format!("  {{ name = {name:?}, peer = {peer:?} }},\n")
-        };
-        let peers: String = (1..=NODES).map(peer).collect();
+        let mut founders = self.nodes();
+        if self.is_relayed {
+            founders.iter_mut().zip(1..).for_each(|(node, number)| node.peer = self.relay_address(number));
+        }
         let stream = listener("stream", self.stream_port(number).map(|port| format!("127.0.0.1:{port}")));
-        let listen = stream + listen;
         let [threads, shards] = self.cores.map(sized_for).unwrap_or_default();
-        format!(
-            "[node]\nname = {:?}\ndata_dir = {:?}\n{threads}\n[listen]\namqp = {:?}\nhttp = {:?}\npeer = {:?}\n{listen}\n[cluster]\nname = {:?}\n{shards}nodes = [\n{peers}]\n{sections}{}",
-            node.name,
-            node.data_dir().to_string_lossy(),
-            node.amqp,
-            node.http,
-            node.peer,
-            self.name,
-            self.settings,
-        )
+        let cluster = format!("{}name = {:?}\n{shards}", Node::founders(&founders), self.name);
+        self.node(number).config(&threads, &format!("{stream}{listen}{cluster}{sections}{}", self.settings))
     }
 }
 
@@ -225,29 +203,6 @@ fn listener(key: &str, address: Option<String>) -> String {
     address.map(|address| format!("{key} = {address:?}\n")).unwrap_or_default()
 }
 
-impl NodeSpec {
-    /// The broker's data directory.
-    pub fn data_dir(&self) -> PathBuf {
-        self.folder.join("data")
-    }
-
-    /// The path of the node's own copy of the broker, which is there only if the node runs another one than the
-    /// cluster.
-    pub fn own_binary(&self) -> PathBuf {
-        self.folder.join("quorate")
-    }
-
-    /// The broker's configuration file.
-    pub fn config_file(&self) -> PathBuf {
-        self.folder.join("quorate.toml")
-    }
-
-    /// The file with what the broker writes to its standard output and error.
-    pub fn log_file(&self) -> PathBuf {
-        self.folder.join("log")
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -256,6 +211,14 @@ mod tests {
     fn the_standard_cluster_has_the_documented_ports() {
         let node = ClusterSpec::standard(Path::new("/x")).node(3);
         assert_eq!([node.amqp, node.http, node.peer], ["127.0.0.1:5674", "127.0.0.1:15674", "127.0.0.1:25674"]);
+    }
+
+    #[test]
+    fn another_cluster_keeps_its_free_ports_and_shares_none() {
+        let [first, second] = [(); 2].map(|()| ClusterSpec::beside(Path::new("/x"), "tests"));
+        let uris = first.uris();
+        assert_eq!(ClusterSpec { cores: Some(1), ..first }.uris(), uris);
+        assert!(second.uris().iter().all(|uri| !uris.contains(uri)));
     }
 
     #[test]
@@ -282,29 +245,30 @@ mod tests {
         for (cores, threads, shards) in [(1, 1, 6), (8, 7, 24), (64, 63, 96)] {
             let config = ClusterSpec { cores: Some(cores), ..ClusterSpec::standard(Path::new("/x")) }.config(1);
             assert!(config.contains(&format!("/data\"\nthreads = {threads}\n\n[listen]")), "{config}");
-            assert!(config.contains(&format!("[cluster]\nname = \"local\"\nshards = {shards}\n")), "{config}");
+            assert!(config.contains(&format!("]\nname = \"local\"\nshards = {shards}\n")), "{config}");
         }
     }
 
     #[test]
     fn the_configuration_names_the_node_and_all_peers() {
-        let config = ClusterSpec::beside(Path::new("/x"), "bench", 1000).config(2);
+        let config = ClusterSpec::standard(Path::new("/x")).config(2);
         let expected = r#"[node]
 name = "node2"
-data_dir = "/x/target/bench/node2/data"
+data_dir = "/x/target/cluster/node2/data"
 
 [listen]
-amqp = "127.0.0.1:6673"
-http = "127.0.0.1:16673"
-peer = "127.0.0.1:26673"
+amqp = "127.0.0.1:5673"
+http = "127.0.0.1:15673"
+peer = "127.0.0.1:25673"
+stream = "127.0.0.1:5553"
 
 [cluster]
-name = "bench"
 nodes = [
-  { name = "node1", peer = "127.0.0.1:26672" },
-  { name = "node2", peer = "127.0.0.1:26673" },
-  { name = "node3", peer = "127.0.0.1:26674" },
+  { name = "node1", peer = "127.0.0.1:25672" },
+  { name = "node2", peer = "127.0.0.1:25673" },
+  { name = "node3", peer = "127.0.0.1:25674" },
 ]
+name = "local"
 "#;
         assert_eq!(config, expected);
     }

@@ -28,6 +28,7 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/conformance/python/behaviours/", &["conformance: behaviours"]),
     ("cluster-tests/conformance/", &["Python lints", "conformance: ", "manual: "]),
     ("cluster-tests/containers/", &["Python lints"]),
+    ("cluster-tests/costs.tsv", &[]),
     ("cluster-tests/faults/", &["faults", "rolling upgrade"]),
     ("cluster-tests/fuzz/", &[]),
     ("cluster-tests/golden/", &["Python lints", "conformance: golden", "compatibility"]),
@@ -99,10 +100,7 @@ const PATHS: &[(&str, &[&str])] = &[
     // The operators' side.
     ("crates/management/", OPERATIONS),
     ("crates/api-documents/", OPERATIONS),
-    (
-        "crates/archive/",
-        &["conformance: golden", "conformance: links", "compatibility", "simulation: special seeds", "chart: pods"],
-    ),
+    ("crates/archive/", &["conformance: golden", "conformance: links", "compatibility", "simulation: ", "chart: pods"]),
     ("crates/identity/", &["conformance: senders", "management UI in a browser"]),
     ("crates/certs/", TLS),
     ("crates/tls/", TLS),
@@ -171,7 +169,7 @@ const AMQP_1_0: &[&str] =
     &["conformance: amqp10", "conformance: links", "compatibility", "faults: partitions and kills", "simulation"];
 const STREAM: &[&str] =
     &["conformance: conversions", "conformance: senders", "conformance: tools", "compatibility", "simulation"];
-const MQTT: &[&str] = &["conformance: mqtt", "compatibility", "faults: the others", "simulation: special seeds"];
+const MQTT: &[&str] = &["conformance: mqtt", "compatibility", "faults: the others", "simulation: "];
 const CORE: &[&str] = &["conformance: ", "compatibility", "faults: partitions and kills", "manual: ", "simulation"];
 const REPLICATION: &[&str] = &[
     "conformance: golden",
@@ -370,7 +368,10 @@ impl Workspace {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{paths, test::plan};
+    use crate::{
+        paths,
+        test::{plan, step::select},
+    };
 
     fn affected(paths: &[&str]) -> Affected {
         let paths: Vec<_> = paths.iter().map(|path| (*path).to_owned()).collect();
@@ -380,8 +381,10 @@ mod tests {
     /// Returns the steps that run after an edit of these paths, with the builds that they need.
     fn steps(paths: &[&str]) -> Vec<String> {
         let affected = affected(paths);
-        let stages = plan::select(plan::stages(false, &[]), |step| affected.includes(&step.name));
-        stages.into_iter().flatten().flatten().map(|step| step.name).collect()
+        select(plan::steps(false, &[]), |step| affected.includes(&step.name))
+            .into_iter()
+            .map(|step| step.name)
+            .collect()
     }
 
     #[test]
@@ -419,7 +422,7 @@ mod tests {
 
     #[test]
     fn a_shared_crate_a_manifest_and_an_unknown_path_select_everything() {
-        let all = plan::stages(false, &[]).iter().flatten().flatten().count();
+        let all = plan::steps(false, &[]).len();
         for path in ["crates/types/src/lib.rs", "crates/ctl/Cargo.toml", "crates/ctl2/a.rs", "proto/a.proto", "new"] {
             assert_eq!(affected(&["README.md", path]), Affected::Everything(path.to_owned()));
             assert_eq!(steps(&[path]).len(), all);
@@ -441,8 +444,8 @@ mod tests {
 
     #[test]
     fn every_row_names_a_path_and_steps_that_exist() {
-        let (root, stages) = (paths::root().unwrap(), plan::stages(false, &[]));
-        let is_step = |prefix: &&str| stages.iter().flatten().flatten().any(|step| step.name.starts_with(prefix));
+        let (root, all) = (paths::root().unwrap(), plan::steps(false, &[]));
+        let is_step = |prefix: &&str| all.iter().any(|step| step.name.starts_with(prefix));
         for (path, steps) in PATHS {
             assert!(root.join(path).exists(), "{path}");
             assert!(steps.iter().chain(&RUST_STEPS).all(is_step), "{path}: {steps:?}");

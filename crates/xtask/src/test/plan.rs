@@ -1,4 +1,4 @@
-//! The steps of a test run, and which of them run in parallel.
+//! The steps of the two levels and of the release gate.
 
 use std::{
     env,
@@ -9,267 +9,240 @@ use std::{
 
 use anyhow::Result;
 
+use super::step::{Kind, Step};
 use crate::{
-    cargo, chart, faults, fuzz, image, install, lints, openstack, page, release,
+    cargo, chart, conformance, faults, image, install, lints, openstack, page, release,
     released::{self, Build},
-    rocksdb, shell, shipped, sim, tidy, verify,
+    rocksdb, shell, shipped, sim, tidy,
 };
 
-/// Steps that run one after the other.
-pub(super) type Lane = Vec<Step>;
-/// Lanes that run in parallel. The next stage begins when all have ended.
-pub(super) type Stage = Vec<Lane>;
+/// The builds, for which other steps wait.
+pub(super) const ROCKSDB: &str = "RocksDB";
+pub(super) const TESTS: &str = "build and lint the tests";
+pub(super) const BROKER: &str = "build the broker";
+const LAST_RELEASE: &str = "build the last release";
+pub(super) const ROCKSDB_SOURCE: &str = "RocksDB from source";
+const STATIC_BROKER: &str = "build the static broker";
+const PACKAGES: &str = "packages";
 
-/// The port offsets of the lanes that run parts of conformance.
-const CLIENT_PORTS: u16 = 1000;
-const SENDER_PORTS: u16 = 1100;
-const TOOL_PORTS: u16 = 1200;
-/// Below the range of `links`, which can run beside it.
-const GOLDEN_PORTS: u16 = 900;
+/// What steps hold. Each build in the profiles `dev` and `test` puts its own broker at `debug/quorate`, where unit tests run it.
+pub(super) const DEBUG_FOLDER: &str = "the target folder";
+const STOCK_CLIENTS: &str = "the caches of the stock clients";
+const PYTHON_CLIENT: &str = "the environment of clients/python";
+const CHART_CLIENT: &str = "the environment of the chart's clients";
+
+/// The pages that several steps compare with the product.
+const METRICS: &str = "docs/reference/metrics.md";
+const ROUTES: &str = "docs/reference/appendix-routes.md";
+const OPENSTACK: &str = "docs/how-to/run-openstack.md";
+const MANUAL: [&str; 4] = ["docs/tutorials/", "docs/how-to/", "docs/explanation/", "docs/reference/"];
 
 /// The minimum number of test threads. Tests with several nodes mostly wait, so two threads do not keep two cores busy.
 const TEST_THREADS_MIN: usize = 4;
-
 /// The variable that lists the crates whose unit tests run.
 const CHOSEN_PACKAGES: &str = "XTASK_PACKAGES";
+/// The number of steps over which the gate spreads the slow fault scenarios.
+const FAULT_SHARDS: u8 = 4;
 
-/// The parts of conformance in the first level. They need Python, and `stock` uses the other languages that are installed.
-const QUICK_PARTS: [&str; 5] = ["minority", "edges", "bad-input", "behaviours", "stock"];
-/// The paths that decide how any step is run.
-const TASK_INPUTS: [&str; 2] = ["crates/xtask", "Cargo.lock"];
-
-/// The outputs of the builds, in their order. Each needs those before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Built {
-    Nothing,
-    RocksDb,
-    /// The unit tests, the simulation and the programs of `cluster-tests`.
-    Tests,
-    Broker,
-    Packages,
-}
-
-/// A row of the final table.
-pub(super) struct Step {
-    pub(super) name: String,
-    /// Set for builds, which also run whenever a chosen step needs their output.
-    pub(super) is_build: bool,
-    /// Set for steps without timeouts, which run at the lowest CPU priority.
-    pub(super) is_background: bool,
-    /// Set for the steps of the first level, which a contributor runs before each commit.
-    pub(super) is_quick: bool,
-    /// For a step that does not run the broker: all paths that it reads. It is skipped while they are unchanged.
-    pub(super) inputs: Vec<&'static str>,
-    /// Set for a step that does not see uncommitted changes.
-    pub(super) tests_last_commit: bool,
-    /// The last build that the step needs. For a build, that is itself.
-    needs: Built,
-    work: Work,
-}
-
-type Work = Box<dyn Fn(&Path) -> Result<()> + Sync>;
-
-impl Step {
-    pub(super) fn run(&self, root: &Path) -> Result<()> {
-        (self.work)(root)
-    }
-
-    /// Returns the name of a file that belongs to this step, such as its log.
-    pub(super) fn file_name(&self, extension: &str) -> String {
-        let words: Vec<_> = self.name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
-        format!("{}.{extension}", words.join("-").to_lowercase())
-    }
-
-    fn in_background(self) -> Self {
-        Step { is_background: true, ..self }
-    }
-
-    fn quick(self) -> Self {
-        Step { is_quick: true, ..self }
-    }
-
-    fn reading(self, paths: &[&'static str]) -> Self {
-        Step { inputs: [paths, &TASK_INPUTS].concat(), ..self }
-    }
-
-    fn needing(self, needs: Built) -> Self {
-        Step { needs, ..self }
-    }
-}
-
-/// Returns the stages of both levels, or with `is_full` those of a release. Unless `packages` is empty, only the unit tests of those
+/// Returns the steps of both levels, or with `is_full` those of a release. Unless `packages` is empty, only the unit tests of those
 /// crates run.
-pub(super) fn stages(is_full: bool, packages: &[String]) -> Vec<Stage> {
-    let alone = |step| vec![vec![step]];
-    let checks = [
-        step("format", lints::check_format).quick(),
-        step("tidy", tidy::check).quick(),
-        step("Go lints", lints::check_go).reading(&[lints::NATS_LOAD]),
-    ];
-    let mut builds = vec![
-        // First, so that the unit tests have started before the build takes cargo's lock.
-        step("management UI", page::check).reading(&["crates/page"]).needing(Built::Nothing),
-        build("build the broker", Built::Broker, |root| cargo::build_broker(root).map(drop)).in_background(),
-    ];
-    builds.extend(is_full.then(|| build("packages", Built::Packages, shipped::check_packages).in_background()));
-    let packages = packages.to_vec();
-    vec![
-        vec![checks.into_iter().map(|step| step.needing(Built::Nothing)).collect()],
-        alone(build("RocksDB", Built::RocksDb, rocksdb::ensure)),
-        alone(build("build and lint the tests", Built::Tests, lints::check)),
-        vec![
-            vec![
-                step("unit and property tests", move |root| unit_tests(root, &packages)).needing(Built::Tests).quick(),
-            ],
-            vec![step("simulation", |_| sim::ordinary_seeds()).needing(Built::Tests).in_background().quick()],
-            builds,
-        ],
-        cluster_tests(is_full),
-        if is_full { release_tests() } else { last_tests() },
-    ]
-}
-
-/// Keeps the chosen steps, and the builds that they need.
-pub(super) fn select(mut stages: Vec<Stage>, is_chosen: impl Fn(&Step) -> bool) -> Vec<Stage> {
-    let chosen = stages.iter().flatten().flatten().filter(|step| is_chosen(step));
-    let needed = chosen.map(|step| step.needs).max().unwrap_or(Built::Nothing);
-    for stage in &mut stages {
-        for lane in stage.iter_mut() {
-            lane.retain(|step| is_chosen(step) || (step.is_build && step.needs <= needed));
-        }
-        stage.retain(|lane| !lane.is_empty());
+pub(super) fn steps(is_full: bool, packages: &[String]) -> Vec<Step> {
+    let mut steps = checks();
+    steps.extend(builds());
+    if is_full {
+        steps.extend(shipped_builds());
     }
-    stages
+    steps.extend(without_nodes(packages.to_vec()));
+    steps.extend(conformance_parts(is_full));
+    steps.extend(with_nodes(is_full));
+    if is_full {
+        steps.extend(slow_tests());
+        steps.extend(package_tests());
+    }
+    steps
 }
 
-/// The tests against real nodes, which mostly wait, and beside them steps that only need the CPU. Parts of conformance
-/// that share a cache folder share a lane.
-fn cluster_tests(is_full: bool) -> Stage {
-    let part = |name, ports| conformance_part(name, ports, is_full);
-    let examples = step("manual: client examples", |root| python(root, "manual", &["--examples"]));
-    // The parts that mostly wait come first, while a new machine is busy installing what the other lanes need.
-    let light = ["minority", "edges", "bad-input", "behaviours", "conversions", "stock", "suites", "secure", "amqp10"];
-    let demanding = ["ordinary", "adversarial", "life"];
-    let mut clients: Lane =
-        light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect();
-    let python_lints = step("Python lints", lints::check_python).reading(&lints::PYTHON_INPUTS);
-    let mut senders = vec![python_lints.needing(Built::Nothing).quick(), part("senders", SENDER_PORTS)];
-    senders.push(part("golden", GOLDEN_PORTS));
-    // These four take their ports from one range.
-    let protocols = ["links", "mqtt", "stomp", "zeromq"].map(|name| part(name, SENDER_PORTS));
-    let tools = [
-        part("tools", TOOL_PORTS),
-        step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()]))
+fn checks() -> Vec<Step> {
+    vec![
+        Step::new("format", Kind::Waits(1), lints::check_format).quick(),
+        Step::new("tidy", Kind::Waits(1), tidy::check).reading(&[""]).quick(),
+        Step::new("Go lints", Kind::Computes, lints::check_go).reading_only(&[lints::NATS_LOAD]),
+        Step::new("Python lints", Kind::Waits(1), lints::check_python)
+            .reading_only(&lints::PYTHON_INPUTS)
+            .holding(PYTHON_CLIENT)
             .quick(),
-    ];
-    let rendering = step("chart: rendering", |root| chart::with_helm(root, &["render"]))
-        .reading(&["helm", "cluster-tests/chart", "docs/reference", "crates/certs", "Cargo.toml", ".cargo"])
-        .needing(Built::Tests);
-    let last_release =
-        step("build the last release", move |root| with_release(root, is_full, |_| Ok(()))).needing(Built::RocksDb);
-    if !is_full {
-        let partitions = step("faults: partitions and kills", faults::partitions_and_kills).quick();
-        let faults = step("faults: the others", |root| {
-            faults::test_shim(root).and_then(|()| faults::other_quick_scenarios(root))
-        });
-        return vec![
-            clients,
-            senders,
-            protocols.into_iter().chain(tools).collect(),
-            vec![partitions, faults, rendering],
-            vec![last_release.in_background()],
-        ];
-    }
-    clients.extend([part("power-loss", CLIENT_PORTS), rendering]);
-    // The builds keep the CPU busy, so another lane would save no time.
-    senders.extend(protocols);
-    let openstack =
-        step("OpenStack", |_| openstack::run_on(&shipped::debian_broker()?, openstack::OpenStackArgs::default()))
-            .needing(Built::Packages);
-    let computing = [
-        last_release,
-        step("dependencies", verify::dependencies).needing(Built::Nothing),
-        step("rustdoc", verify::documentation).needing(Built::RocksDb),
-        step("workflows", lints::check_workflows).needing(Built::Nothing),
-    ];
-    vec![
-        clients,
-        senders,
-        [openstack].into_iter().chain(tools).collect(),
-        computing.into_iter().map(Step::in_background).collect(),
+        Step::new("management UI", Kind::Waits(2), page::check).reading_only(&["crates/page"]),
     ]
 }
 
-/// The last stage of a usual run. Its cluster tests leave one core idle, which the simulation uses.
-fn last_tests() -> Stage {
-    let pods = step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"]));
-    vec![vec![rolling_upgrade(false), pods, browser(false)], vec![special_seeds().in_background()]]
+/// Returns the builds of the tests and of the broker that they run.
+pub(super) fn builds() -> [Step; 4] {
+    [
+        Step::new(ROCKSDB, Kind::Build, rocksdb::ensure),
+        Step::new(TESTS, Kind::Build, lints::check).after(&[ROCKSDB, "format", "tidy"]).holding(DEBUG_FOLDER),
+        Step::new(BROKER, Kind::Build, |root| cargo::build_broker(root).map(drop))
+            .after(&[TESTS])
+            .holding(DEBUG_FOLDER),
+        Step::new(LAST_RELEASE, Kind::Build, |root| with_release(root, |_| Ok(())))
+            .after(&[TESTS])
+            .holding(DEBUG_FOLDER),
+    ]
 }
 
-/// The last stage of a release: the tests with time bounds, and beside them those that only need the CPU.
-fn release_tests() -> Stage {
-    let timed = vec![
-        rolling_upgrade(true),
-        browser(true),
-        step("chart: pods", |root| {
-            with_release(root, true, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
-        }),
-        step("chart: kubelet", |root| chart::on_kubelet(root, &shipped::debian_broker()?)).needing(Built::Packages),
-        step("faults", |root| {
-            faults::test_shim(root).and_then(|()| with_release(root, true, |old| faults::full(root, old)))
-        }),
-        step("manual: shell blocks", shell_blocks),
-        step("containers", |root| image::try_out(root, &shipped::debian_broker()?)).needing(Built::Packages),
-        step("installers", shipped::check_installers).needing(Built::Packages),
-    ];
-    let computing = [
-        special_seeds(),
-        step("optimised simulation", sim::full).needing(Built::RocksDb),
-        step("queue index at full size", |root| {
+pub(super) fn rocksdb_from_source() -> Step {
+    Step::new(ROCKSDB_SOURCE, Kind::Build, |root| rocksdb::compile(root, env::consts::ARCH)).after(&[ROCKSDB])
+}
+
+/// The static broker has no profile here. `cargo xtask release` trains one, and tests that binary too.
+fn shipped_builds() -> [Step; 3] {
+    [
+        rocksdb_from_source(),
+        Step::new(STATIC_BROKER, Kind::Build, |root| image::static_binary(root, env::consts::ARCH, false).map(drop))
+            .after(&[ROCKSDB_SOURCE, "format", "tidy"]),
+        Step::new(PACKAGES, Kind::Build, shipped::check_packages).after(&[STATIC_BROKER, TESTS]),
+    ]
+}
+
+fn without_nodes(packages: Vec<String>) -> Vec<Step> {
+    vec![
+        Step::new("unit and property tests", Kind::Waits(3), move |root| shell::run(&mut unit_tests(root, &packages)?))
+            .after(&[TESTS])
+            .holding(DEBUG_FOLDER)
+            .reading(&[
+                "docs/reference/",
+                "docs/how-to/monitor.md",
+                "docs/dev/AMQP-CONFORMANCE.md",
+                "docs/dev/details/",
+            ])
+            .quick(),
+        Step::new("simulation", Kind::Computes, |_| sim::ordinary_seeds()).after(&[TESTS]).quick(),
+        Step::new("simulation: named seeds", Kind::Computes, |_| sim::named_seeds()).after(&[TESTS]),
+        Step::new("simulation: injected bugs", Kind::Computes, |_| sim::injected_bugs()).after(&[TESTS]),
+        Step::new("chart: rendering", Kind::Waits(1), |root| chart::with_helm(root, &["render"]))
+            .after(&[TESTS])
+            .reading_only(&["helm", "cluster-tests/chart", "docs/reference", "crates/certs", "Cargo.toml", ".cargo"])
+            .reading(&["helm", "docs/reference/"]),
+    ]
+}
+
+fn conformance_parts(is_full: bool) -> Vec<Step> {
+    let part = |name: &'static str| {
+        let step = on_broker(&format!("conformance: {name}"), 1, move |root| {
+            conformance::run(root, &cargo::binary(cargo::BROKER)?, &[name], true)
+        });
+        if conformance::FIRST_LEVEL.contains(&name) { step.quick() } else { step }
+    };
+    let with_slow = |name: &'static str, slots| {
+        let all = move |root: &Path| conformance::run(root, &cargo::binary(cargo::BROKER)?, &[name], false);
+        if is_full { on_broker(&format!("conformance: {name} (all)"), slots, all) } else { part(name) }
+    };
+    // Stored data must open with the RocksDB that users get.
+    let golden =
+        on_package("conformance: golden (all)", 2, |root, broker| conformance::run(root, broker, &["golden"], false));
+    let plain =
+        ["minority", "edges", "bad-input", "conversions", "amqp10", "ordinary", "adversarial", "life", "zeromq"];
+    let mut steps = Vec::from(plain.map(part));
+    steps.extend([
+        part("behaviours").holding(STOCK_CLIENTS).reading(&[METRICS]),
+        part("stock").holding(STOCK_CLIENTS),
+        part("secure").holding(STOCK_CLIENTS).reading(&[ROUTES]),
+        with_slow("suites", 1).holding(STOCK_CLIENTS),
+        with_slow("senders", 1).holding(PYTHON_CLIENT).reading(&[OPENSTACK]),
+        with_slow("links", 2).reading(&[OPENSTACK, ROUTES]),
+        with_slow("mqtt", 1),
+        with_slow("stomp", 1),
+        with_slow("tools", 1),
+        if is_full { golden } else { part("golden") },
+    ]);
+    steps
+}
+
+fn with_nodes(is_full: bool) -> Vec<Step> {
+    let browser = if is_full { "management UI in a browser (all)" } else { "management UI in a browser" };
+    vec![
+        on_broker("compatibility", 1, |root| python(&mut Command::new("python3"), root, "compatibility", &[]))
+            .reading(&["docs/CHANGELOG.md", METRICS])
+            .quick(),
+        on_broker("manual: client examples", 1, |root| {
+            python(&mut Command::new("python3"), root, "manual", &["--examples"])
+        })
+        .holding(STOCK_CLIENTS)
+        .reading(&MANUAL),
+        on_broker("faults: partitions and kills", 1, faults::partitions_and_kills).quick(),
+        on_broker("faults: the others", 1, faults::other_quick_scenarios),
+        on_broker("faults: repair sweep", 1, |root| faults::sweep_repairs(root, true)),
+        on_broker("rolling upgrade", 2, |root| with_release(root, |old| faults::upgrade(root, old)))
+            .after(&[LAST_RELEASE]),
+        // Chromium needs most of a core.
+        on_broker(browser, 3, move |root| page::browser(root, is_full))
+            .after(&["management UI"])
+            .reading(&["docs/how-to/set-up-single-sign-on.md"]),
+        Step::new("chart: pods", Kind::Timed, |root| chart::with_helm(root, &["pods", "--quick"])).after(&[BROKER]),
+    ]
+}
+
+/// The steps of the gate that run the development build.
+fn slow_tests() -> Vec<Step> {
+    let scenarios = (1..=FAULT_SHARDS).map(|number| {
+        let shard = format!("{number}/{FAULT_SHARDS}");
+        on_broker(&format!("faults: slow scenarios {shard}"), 1, move |root| {
+            with_release(root, |old| faults::slow_scenarios(root, old, &shard))
+        })
+        .after(&[LAST_RELEASE])
+    });
+    let mut steps: Vec<Step> = scenarios.collect();
+    steps.extend([
+        on_broker("faults: disk sweep", 3, |root| faults::sweep_disks(root, faults::TEST_SEED)),
+        Step::new("faults: time bounds", Kind::Timed, faults::time_bounds).after(&[BROKER]),
+        on_broker("chart: slow pods", 1, |root| {
+            let arguments = ["pods", "--slow", "--untimed", "--old-binary"];
+            with_release(root, |old| chart::with_helm(root, &[&arguments[..], &[&old.to_string_lossy()]].concat()))
+        })
+        .after(&[LAST_RELEASE])
+        .holding(CHART_CLIENT),
+        on_broker("manual: shell blocks", 1, shell_blocks).reading(&MANUAL),
+        Step::new("queue index at full size", Kind::Computes, |root| {
             let mut tests = cargo::for_tests(root, "test")?;
             shell::run(tests.args(["--lib", "scaling::index"]).env("QUORATE_FULL_SIZES", "1"))
         })
-        .needing(Built::Tests),
-        step("release files", release::check).needing(Built::Packages),
-        step("libFuzzer", fuzz::bounded).needing(Built::Tests),
-        Step { tests_last_commit: true, ..step("cargo install --git", shipped::check_cargo_install) }
-            .needing(Built::RocksDb),
-    ];
-    vec![timed, computing.into_iter().map(Step::in_background).collect()]
+        .after(&[TESTS])
+        .holding(DEBUG_FOLDER),
+        Step::new("workflows", Kind::Computes, lints::check_workflows).reading_only(&[".github"]),
+    ]);
+    steps
 }
 
-fn rolling_upgrade(is_full: bool) -> Step {
-    step("rolling upgrade", move |root| with_release(root, is_full, |old| faults::upgrade(root, old)))
+/// The steps of the gate that run the static broker out of the `.deb`.
+fn package_tests() -> [Step; 6] {
+    [
+        on_package("conformance of the package", 1, conformance::of_shipped).holding(STOCK_CLIENTS).reading(&[METRICS]),
+        on_package("OpenStack", 2, |_, broker| openstack::run_on(broker, openstack::OpenStackArgs::default())),
+        on_package("chart: kubelet", 2, chart::on_kubelet)
+            .after(&[LAST_RELEASE])
+            .holding(CHART_CLIENT)
+            .reading(&["docs/how-to/run-on-kubernetes.md"]),
+        on_package("containers", 1, image::try_out).reading(&["docs/how-to/run-in-containers.md"]),
+        on_package("installers", 1, |root, _| shipped::check_installers(root)),
+        on_package("release files", 1, |root, _| release::check(root)).reading(&[
+            "docs/CHANGELOG.md",
+            "clients/",
+            "helm",
+        ]),
+    ]
 }
 
-/// These tests have timeouts, and Chromium needs most of a core, so only background steps may run beside them.
-fn browser(is_full: bool) -> Step {
-    step("management UI in a browser", move |root| page::browser(root, is_full))
+/// Makes a step that runs the development build of the broker.
+pub(super) fn on_broker(name: &str, slots: usize, work: impl Fn(&Path) -> Result<()> + Sync + 'static) -> Step {
+    Step::new(name, Kind::Waits(slots), work).after(&[BROKER])
 }
 
-fn special_seeds() -> Step {
-    step("simulation: special seeds", sim::special_seeds).needing(Built::Tests)
+/// Makes a step whose work also gets the path of the static broker.
+fn on_package(name: &str, slots: usize, work: fn(&Path, &Path) -> Result<()>) -> Step {
+    Step::new(name, Kind::Waits(slots), move |root| work(root, &shipped::debian_broker()?)).after(&[PACKAGES])
 }
 
-/// Makes a step that needs the broker.
-fn step(name: &str, work: impl Fn(&Path) -> Result<()> + Sync + 'static) -> Step {
-    Step {
-        name: name.to_owned(),
-        is_build: false,
-        is_background: false,
-        is_quick: false,
-        inputs: Vec::new(),
-        tests_last_commit: false,
-        needs: Built::Broker,
-        work: Box::new(work),
-    }
-}
-
-fn build(name: &str, output: Built, work: fn(&Path) -> Result<()>) -> Step {
-    Step { is_build: true, ..step(name, work) }.needing(output)
-}
-
-fn unit_tests(root: &Path, packages: &[String]) -> Result<()> {
+/// Prepares the unit tests of these crates, or of all.
+pub(super) fn unit_tests(root: &Path, packages: &[String]) -> Result<Command> {
     let mut cargo = cargo::for_tests(root, "test")?;
     if env::var_os("RUST_TEST_THREADS").is_none() {
         let cores = thread::available_parallelism().map_or(1, usize::from);
@@ -282,20 +255,8 @@ fn unit_tests(root: &Path, packages: &[String]) -> Result<()> {
         cargo.args(["--tests", "--config", &format!("target.'cfg(all())'.runner=['sh', '-c', '{script}']")]);
         cargo.env(CHOSEN_PACKAGES, packages.join(" "));
     }
-    shell::run(cargo.arg("--no-fail-fast"))
-}
-
-/// A release tests the static binary that users get.
-fn conformance_part(name: &'static str, port_offset: u16, is_full: bool) -> Step {
-    let part = step(&format!("conformance: {name}"), move |root| {
-        let broker = if is_full { shipped::debian_broker() } else { cargo::binary(cargo::BROKER) }?;
-        let mut command = Command::new(cargo::binary("conformance")?);
-        command.current_dir(root).arg("--broker").arg(broker);
-        command.args(["--only", name, "--port-offset", &port_offset.to_string()]);
-        shell::run(command.args((!is_full).then_some("--quick")))
-    });
-    let part = Step { is_quick: QUICK_PARTS.contains(&name), ..part };
-    part.needing(if is_full { Built::Packages } else { Built::Broker })
+    cargo.arg("--no-fail-fast");
+    Ok(cargo)
 }
 
 /// Runs the manual's commands. One page bridges a Mosquitto broker, and reports a skipped test without it.
@@ -307,15 +268,11 @@ fn shell_blocks(root: &Path) -> Result<()> {
             Err(error) => println!("{package} cannot be installed: {error:#}"),
         }
     }
-    run_python(Command::new("python3").env("PATH", env::join_paths(path)?), root, "manual", &[])
+    python(Command::new("python3").env("PATH", env::join_paths(path)?), root, "manual", &[])
 }
 
 /// Runs a Python program of `cluster-tests` on the broker.
-fn python(root: &Path, program: &str, args: &[&str]) -> Result<()> {
-    run_python(&mut Command::new("python3"), root, program, args)
-}
-
-fn run_python(python: &mut Command, root: &Path, program: &str, args: &[&str]) -> Result<()> {
+fn python(python: &mut Command, root: &Path, program: &str, args: &[&str]) -> Result<()> {
     if shell::which("python3").is_none() {
         println!("skipped: no python3");
         return Ok(());
@@ -324,69 +281,58 @@ fn run_python(python: &mut Command, root: &Path, program: &str, args: &[&str]) -
     shell::run(python.arg("--broker").arg(cargo::binary(cargo::BROKER)?).args(args))
 }
 
-fn with_release(root: &Path, is_full: bool, work: impl FnOnce(PathBuf) -> Result<()>) -> Result<()> {
-    let build = if is_full { Build::Optimised } else { Build::Unoptimised };
-    released::broker(root, released::LAST, build)?.map_or(Ok(()), work)
+fn with_release(root: &Path, work: impl FnOnce(PathBuf) -> Result<()>) -> Result<()> {
+    released::broker(root, released::LAST, Build::Unoptimised)?.map_or(Ok(()), work)
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::*;
+    use super::{super::step::select, *};
 
-    fn names(stages: &[Stage]) -> Vec<&str> {
-        stages.iter().flatten().flatten().map(|step| &*step.name).collect()
+    fn names(steps: &[Step]) -> Vec<&str> {
+        steps.iter().map(|step| &*step.name).collect()
     }
 
     #[test]
-    fn a_full_run_has_all_steps_of_a_usual_one_and_no_name_twice() {
-        let (usual, full) = (stages(false, &[]), stages(true, &[]));
+    fn the_gate_has_each_step_of_both_levels_or_one_that_does_more() {
+        let (usual, full) = (steps(false, &[]), steps(true, &[]));
         let all: BTreeSet<_> = names(&full).into_iter().collect();
-        assert_eq!(all.len(), names(&full).len());
-        assert!(names(&usual).iter().all(|name| all.contains(name) || name.starts_with("faults: ")));
-        assert!(all.contains("faults"));
+        assert_eq!(all.len(), full.len());
+        assert!(names(&usual).iter().all(|name| all.contains(name) || all.contains(&*format!("{name} (all)"))));
     }
 
     #[test]
-    fn the_first_level_builds_no_release() {
-        let quick = select(stages(false, &[]), |step| step.is_quick);
-        let names = names(&quick);
-        assert!(names.contains(&"compatibility") && names.contains(&"build and lint the tests"), "{names:?}");
-        assert!(!names.contains(&"build the last release") && !names.contains(&"rolling upgrade"), "{names:?}");
-    }
-
-    #[test]
-    fn a_step_with_inputs_does_not_run_the_broker_and_its_inputs_exist() {
+    fn a_step_waits_only_for_earlier_ones_and_its_inputs_exist() {
         let root = crate::paths::root().unwrap();
-        for step in stages(true, &[]).iter().flatten().flatten().filter(|step| !step.inputs.is_empty()) {
-            assert!(step.needs < Built::Broker, "{}", step.name);
-            assert!(step.inputs.iter().all(|path| root.join(path).exists()), "{}", step.name);
-        }
-    }
-
-    #[test]
-    fn only_background_steps_run_beside_those_with_time_bounds() {
-        for stage in [false, true].into_iter().flat_map(|is_full| stages(is_full, &[])) {
-            let busy_lanes = stage.iter().filter(|lane| lane.iter().any(|step| !step.is_background)).count();
-            for step in stage.iter().flatten() {
-                let has_time_bounds = step.name == browser(false).name || step.name == "chart: pods";
-                assert!(
-                    !has_time_bounds || busy_lanes == 1,
-                    "{} is in a stage with {busy_lanes} busy lanes",
-                    step.name
-                );
+        for steps in [false, true].map(|is_full| steps(is_full, &[])) {
+            for (at, Step { name, after, inputs, .. }) in steps.iter().enumerate() {
+                assert!(after.iter().all(|before| names(&steps[..at]).contains(before)), "{name}");
+                assert!(inputs.code.iter().chain(&inputs.prose).all(|path| root.join(path).exists()), "{name}");
+                assert!(inputs.code.is_empty() || after.iter().all(|before| *before == TESTS), "{name}");
             }
         }
     }
 
     #[test]
+    fn the_first_level_builds_no_release() {
+        let quick = select(steps(false, &[]), |step| step.is_quick);
+        let names = names(&quick);
+        assert!(names.contains(&"compatibility") && names.contains(&TESTS), "{names:?}");
+        assert!(!names.contains(&LAST_RELEASE) && !names.contains(&"rolling upgrade"), "{names:?}");
+    }
+
+    #[test]
     fn a_chosen_step_runs_after_the_builds_that_it_needs() {
-        let with = |is_full, name: &str| names(&select(stages(is_full, &[]), |step| step.name == name)).join(", ");
-        assert_eq!(with(false, "format"), "format");
-        assert_eq!(with(false, "simulation"), "RocksDB, build and lint the tests, simulation");
-        let builds = "RocksDB, build and lint the tests, build the broker";
-        assert_eq!(with(false, "conformance: edges"), format!("{builds}, conformance: edges"));
-        assert_eq!(with(true, "conformance: edges"), format!("{builds}, packages, conformance: edges"));
+        let with = |name: &str| names(&select(steps(true, &[]), |step| step.name == name)).join(", ");
+        assert_eq!(with("format"), "format");
+        assert_eq!(with("simulation"), "RocksDB, build and lint the tests, simulation");
+        assert_eq!(
+            with("conformance: edges"),
+            "RocksDB, build and lint the tests, build the broker, conformance: edges"
+        );
+        let builds = "RocksDB, build and lint the tests, RocksDB from source, build the static broker, packages";
+        assert_eq!(with("OpenStack"), format!("{builds}, OpenStack"));
     }
 }

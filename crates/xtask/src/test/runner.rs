@@ -5,9 +5,12 @@ use std::{
     env,
     fs::{self, File},
     io::{BufRead, BufReader, Write},
-    panic,
     path::PathBuf,
     process::{Command, Stdio},
+    sync::{
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
     thread,
     time::{Duration, Instant},
 };
@@ -15,11 +18,13 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use super::{
+    costs::{Cost, Costs},
     passed::Passed,
-    plan::{Stage, Step},
+    schedule::Schedule,
+    step::Step,
     tally::Tally,
 };
-use crate::{cargo, cluster, shell};
+use crate::{cargo, shell};
 
 /// Number of last lines of a failed step that the summary repeats.
 const TAIL_LINES: usize = 40;
@@ -38,7 +43,7 @@ pub(super) struct Outcome {
     /// The place and the first line of each panic. With many test programs, these are far from the end.
     pub(super) panics: Vec<String>,
     pub(super) error: Option<String>,
-    /// Set if the step did not run, because it had passed for this tree.
+    /// Set if the step did not run, because it had passed for the same files.
     pub(super) is_from_earlier_run: bool,
 }
 
@@ -48,7 +53,7 @@ pub(super) struct Runner {
     logs: PathBuf,
     /// A copy of this program, which a build may replace meanwhile.
     program: PathBuf,
-    /// The arguments with which a step finds the same plan.
+    /// Further arguments for each step.
     arguments: Vec<String>,
     passed: Option<Passed>,
 }
@@ -61,31 +66,59 @@ impl Runner {
         Ok(Runner { logs, program, arguments, passed })
     }
 
-    /// Runs all steps of a stage. The output of a single lane is shown as it comes; that of several is only logged.
-    pub(super) fn run_stage(&self, stage: &Stage) -> Vec<Outcome> {
-        let is_shown = stage.len() == 1;
+    /// Runs the steps, and passes each outcome to `ended`. Unless the run `goes_on`, no step starts after a failure. The output of a
+    /// step is shown while no other runs, and is always logged.
+    pub(super) fn run(
+        &self,
+        steps: &[Step],
+        costs: &Costs,
+        goes_on: bool,
+        ended: impl Fn(&Outcome) -> Result<()>,
+    ) -> Vec<Outcome> {
+        let mut schedule = Schedule::new(steps, costs, thread::available_parallelism().map_or(1, usize::from));
+        let (is_alone, mut outcomes) = (&AtomicBool::new(false), Vec::new());
+        let (sender, results) = mpsc::channel();
         thread::scope(|scope| {
-            let run = |lane: &[Step]| lane.iter().map(|step| self.run_step(step, is_shown)).collect::<Vec<_>>();
-            let lanes: Vec<_> = stage.iter().map(|lane| scope.spawn(move || run(lane))).collect();
-            lanes.into_iter().flat_map(|lane| lane.join().unwrap_or_else(|panic| panic::resume_unwind(panic))).collect()
-        })
+            loop {
+                let started: Vec<&Step> = std::iter::from_fn(|| schedule.start()).collect();
+                is_alone.store(schedule.running() == 1, Ordering::Relaxed);
+                for step in started {
+                    let sender = sender.clone();
+                    scope.spawn(move || sender.send((step, self.run_step(step, is_alone))).is_ok());
+                }
+                if schedule.running() == 0 {
+                    break;
+                }
+                let (step, mut outcome) = results.recv().expect("this thread has a sender");
+                if let Err(error) = ended(&outcome) {
+                    outcome.error.get_or_insert_with(|| format!("{error:#}"));
+                }
+                schedule.end(step, outcome.error.is_none());
+                if outcome.error.is_some() && !goes_on {
+                    schedule.stop();
+                }
+                outcomes.push(outcome);
+            }
+        });
+        outcomes.sort_by_key(|outcome| steps.iter().position(|step| step.name == outcome.name));
+        outcomes
     }
 
-    fn run_step(&self, step: &Step, is_shown: bool) -> Outcome {
+    fn run_step(&self, step: &Step, is_shown: &AtomicBool) -> Outcome {
         let name = &*step.name;
         let log = self.logs.join(step.file_name("log"));
         let mut outcome = Outcome { name: name.to_owned(), log, ..Outcome::default() };
         println!("== {name}: started");
         let begin = Instant::now();
         let mut command =
-            if step.is_background { shell::low_priority(&self.program) } else { Command::new(&self.program) };
+            if step.is_background() { shell::low_priority(&self.program) } else { Command::new(&self.program) };
         command.args(["test", "--measure"]).arg(&self.program).args(["test", "--step", name]).args(&self.arguments);
         // Colours would hide the results from the tally.
         command.env("NO_COLOR", "1");
         // The nodes of tests must neither read nor fill the user's state directory.
         let mut run = || {
             let state = tempfile::tempdir()?;
-            follow(command.env(cluster::STATE_HOME, state.path()), &mut outcome, is_shown)
+            follow(command.env(harness::STATE_HOME, state.path()), &mut outcome, is_shown)
         };
         outcome.error = run().err().map(|error| format!("{error:#}"));
         outcome.elapsed = begin.elapsed();
@@ -102,7 +135,7 @@ impl Runner {
 
 /// Runs a program with its output in the outcome's log, and reads that as it grows. A pipe would stay open as long as
 /// any process that the program leaves behind.
-fn follow(command: &mut Command, outcome: &mut Outcome, is_shown: bool) -> Result<()> {
+fn follow(command: &mut Command, outcome: &mut Outcome, is_shown: &AtomicBool) -> Result<()> {
     let log = fs::write(&outcome.log, "").and_then(|()| File::options().append(true).open(&outcome.log));
     let log = log.with_context(|| format!("cannot write {}", outcome.log.display()))?;
     let mut reader = BufReader::new(File::open(&outcome.log)?);
@@ -111,7 +144,7 @@ fn follow(command: &mut Command, outcome: &mut Outcome, is_shown: bool) -> Resul
     let status = loop {
         let status = child.try_wait()?;
         while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
-            if is_shown {
+            if is_shown.load(Ordering::Relaxed) {
                 std::io::stdout().write_all(&line)?;
             }
             outcome.add(String::from_utf8_lossy(&line).trim_end());
@@ -129,6 +162,17 @@ fn follow(command: &mut Command, outcome: &mut Outcome, is_shown: bool) -> Resul
 }
 
 impl Outcome {
+    /// Returns whether the step has passed without skipping a test for lack of something.
+    pub(super) fn is_complete(&self) -> bool {
+        self.error.is_none() && self.tally.missing.is_empty()
+    }
+
+    /// Returns the cost of a complete step, rounded up to seconds.
+    pub(super) fn cost(&self) -> Option<Cost> {
+        let cpu = Duration::try_from_secs_f64(self.tally.cpu_seconds.filter(|_| self.is_complete())?).ok()?;
+        Some(Cost { cpu_seconds: cpu.as_secs() + 1, seconds: self.elapsed.as_secs() + 1 })
+    }
+
     fn add(&mut self, line: &str) {
         self.tally.add(line);
         if let Some(place) = self.tail.back().filter(|last| last.contains(" panicked at ") && last.ends_with(':')) {
@@ -150,7 +194,7 @@ mod tests {
     fn run(script: &str) -> (Outcome, Result<()>) {
         let folder = tempfile::tempdir().unwrap();
         let mut outcome = Outcome { log: folder.path().join("log"), ..Outcome::default() };
-        let result = follow(Command::new("sh").args(["-c", script]), &mut outcome, false);
+        let result = follow(Command::new("sh").args(["-c", script]), &mut outcome, &AtomicBool::new(false));
         (outcome, result)
     }
 

@@ -1,10 +1,10 @@
-//! The end of a test run's output: what was skipped, what failed, and the table of steps.
+//! The end of a test run's output: what was skipped, what failed, and the table of steps. Also the table of `--list`.
 
 use std::time::Duration;
 
 use comfy_table::{CellAlignment, Table, presets::ASCII_MARKDOWN};
 
-use super::runner::Outcome;
+use super::{costs::Costs, runner::Outcome, step::Step};
 
 /// Number of failed tests that are named for one step.
 const FAILURES_SHOWN: usize = 20;
@@ -41,6 +41,19 @@ pub(super) fn render(outcomes: &[Outcome], planned: usize, elapsed: Duration) ->
     let cpu = cpu_seconds.map(|seconds| format!(", with {seconds:.0} CPU seconds")).unwrap_or_default();
     lines.push(format!("{} in {:.0} s{cpu}", verdict(outcomes, planned), elapsed.as_secs_f64()));
     lines.join("\n")
+}
+
+/// Returns the steps of a run that has not begun, with their recorded costs.
+pub(super) fn list(steps: &[Step], costs: &Costs) -> String {
+    let mut table = Table::new();
+    table.load_style(ASCII_MARKDOWN).set_header(["step", "seconds", "CPU seconds"]);
+    for step in steps {
+        let figures = costs.of(step).map(|cost| [cost.seconds, cost.cpu_seconds].map(|figure| figure.to_string()));
+        let [seconds, cpu_seconds] = figures.unwrap_or_default();
+        table.add_row([step.name.clone(), seconds, cpu_seconds]);
+    }
+    table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    format!("{table}\n\n{}", costs.plan(steps))
 }
 
 fn table(outcomes: &[Outcome]) -> Table {

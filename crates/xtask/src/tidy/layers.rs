@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 58] = [
+const LAYERS: [(&str, u8); 59] = [
     ("types", 0),
     ("allocator", 0),
     ("capabilities", 0),
@@ -58,14 +58,15 @@ const LAYERS: [(&str, u8); 58] = [
     ("quorate", 10),
     ("test-support", DEVELOPMENT),
     ("test-streams", DEVELOPMENT),
-    ("xtask", DEVELOPMENT),
-    ("chart", DEVELOPMENT + 1),
-    ("conformance", DEVELOPMENT + 1),
-    ("faults", DEVELOPMENT + 1),
-    ("fuzz", DEVELOPMENT + 1),
-    ("repairs", DEVELOPMENT + 1),
-    ("sim", DEVELOPMENT + 1),
-    ("packaging", DEVELOPMENT + 1),
+    ("harness", DEVELOPMENT),
+    ("xtask", DEVELOPMENT + 1),
+    ("chart", DEVELOPMENT + 2),
+    ("conformance", DEVELOPMENT + 2),
+    ("faults", DEVELOPMENT + 2),
+    ("fuzz", DEVELOPMENT + 2),
+    ("repairs", DEVELOPMENT + 2),
+    ("sim", DEVELOPMENT + 2),
+    ("packaging", DEVELOPMENT + 2),
 ];
 
 /// From this layer on crates are for development: the product does not depend on them, they may depend on all of it.

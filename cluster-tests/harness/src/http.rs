@@ -1,4 +1,4 @@
-//! GET requests to the nodes of a local cluster.
+//! GET requests to nodes.
 
 use std::time::Duration;
 
