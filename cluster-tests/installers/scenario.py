@@ -111,17 +111,21 @@ def reconfigure(cluster: Cluster) -> None:
     before = cluster.restarts()
     cluster.variables["quorate_settings"] = {"listen": {"no_such_setting": 1}}
     cluster.play(fails_at="Start or restart the node")
-    assert cluster.restarts()[1:] == before[1:]
+    # Ansible takes the hosts in the order in which they have answered.
+    after = cluster.restarts()
+    (first,) = (host for host, old, new in zip(cluster.hosts, before, after, strict=True) if old != new)
+    others = [host for host in cluster.hosts if host is not first]
+    untouched = [host.last_restart() for host in others]
     ok("a wrong setting stops the run at the first node")
 
     limits = [{"pattern": "^nova_", "max_queues": 5000}]
     cluster.variables["quorate_settings"] = {"listen": {"mqtts": "*"}, "default_limits": {"vhosts": limits}}
-    cluster.play("--limit=node2,node3", "-equorate_timeout_seconds=3", fails_at=MAJORITY)
-    assert cluster.restarts()[1:] == before[1:]
+    cluster.play(f"--limit=!{first.name}", "-equorate_timeout_seconds=3", fails_at=MAJORITY)
+    assert [host.last_restart() for host in others] == untouched
     ok("while one node is down, no other is restarted")
 
     # Reaches systemd's limit of starts, as its own retries sometimes do.
-    cluster.hosts[0].run("systemctl reset-failed quorate; for i in 1 2 3 4 5; do ! systemctl restart quorate; done")
+    first.run("systemctl reset-failed quorate; for i in 1 2 3 4 5; do ! systemctl restart quorate; done")
     cluster.play()
     assert_rolling(before, cluster.restarts())
     for host in cluster.hosts:

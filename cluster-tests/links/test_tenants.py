@@ -36,7 +36,7 @@ OWN, OTHER, PASSWORD = "own", "other", "tenant's"
 # Like `/metrics`, it has a total of the node for everybody, as in RabbitMQ.
 TOTAL = "GET /api/health/checks/below-node-connection-limit"
 # What changes as time passes.
-CLOCKS = re.compile(r"timestamp|samples|idle_since|rate|(head_message_)?age")
+CLOCKS = re.compile(r"timestamp|samples|idle_since|rate|(head_message_)?age|consumer_(capacity|utilisation)")
 
 
 def route_table():

@@ -68,12 +68,12 @@ def no_type(t):
 def delivery_time(t):
     queue = t.queue(arguments={"x-queue-type": "quorum"} if t.kind == REPLICATED else None)
     at = int((time.time() + 0.6) * 1000)
-    t.send(queue, "later", headers={"x-opt-delivery-time": at})
+    t.send(queue, "in an hour", headers={"x-opt-delivery-time": at + 3_600_000})
     t.send(queue, "now")
-    expect(t.bodies(queue, 1), ["now"], "bodies")
-    t.nothing(queue)
-    expect(t.bodies(queue, 1), ["later"], "bodies")
+    t.send(queue, "later", headers={"x-opt-delivery-time": at})
+    expect(t.bodies(queue, 2), ["now", "later"], "bodies")
     check(time.time() * 1000 >= at, "it came early")
+    t.nothing(queue)
 
 
 def retrying(t, kind, **more):

@@ -132,17 +132,19 @@ fn a_snapshot_that_is_old_when_it_has_come_is_followed_by_another() {
 #[test]
 fn a_leader_that_is_killed_while_it_sends_a_snapshot_is_replaced_by_one_that_sends_another() {
     let mut behind = Behind::new();
+    let (cluster, away) = (&behind.cluster, behind.away);
+    // Ordered first, since a node whose gate is full accepts no change if it leads the metadata group.
+    let leader = 3 - away - behind.publishing;
+    until("the leader is chosen", || {
+        let transfer = |replication| Replication::transfer_leader(replication, GROUP, cluster.name(leader));
+        cluster.node(leader).order(transfer).is_ok()
+    });
     behind.leave_behind();
-    let away = behind.away;
     behind.cluster.gate(away).set_full(true);
     behind.cluster.revive(away, TIMERS);
     behind.cluster.settle();
     behind.publish(5);
-    let (cluster, leader) = (&behind.cluster, 3 - away - behind.publishing);
-    until("the node without the publisher leads", || {
-        let transfer = |replication| Replication::transfer_leader(replication, GROUP, cluster.name(leader));
-        cluster.leader(GROUP) == leader || cluster.node(leader).order(transfer).is_ok()
-    });
+    until("the node without the publisher leads", || behind.cluster.leader(GROUP) == leader);
     behind.cluster.kill(leader);
     behind.cluster.gate(away).set_full(false);
     behind.publish(20);
