@@ -113,6 +113,12 @@ impl Stage {
         Instant::now() < self.until
     }
 
+    /// Returns the values in turn: each once, and again for as long as there is time.
+    pub fn rounds<T: Clone, const N: usize>(&self, values: [T; N]) -> impl Iterator<Item = T> + use<T, N> {
+        let until = self.until;
+        values.clone().into_iter().chain(values.into_iter().cycle().take_while(move |_| Instant::now() < until))
+    }
+
     /// Lets the clients work for a time.
     pub fn work_for(&self, time: Duration) {
         thread::sleep(time);

@@ -95,6 +95,12 @@ impl Drop for Cleaner {
 /// # Errors
 /// When no scenario has such a name, or a run fails in a way that says nothing about the broker.
 pub fn run(tour: &Tour) -> Result<bool> {
+    let mut known: Vec<String> = ALL.iter().map(|scenario| scenario.id.to_owned()).collect();
+    known.extend(disk_sweep::cells().iter().map(ToString::to_string));
+    known.extend(isolation::cells().iter().flat_map(isolation::Cell::names));
+    for name in tour.scenarios.iter().chain(&tour.except) {
+        ensure!(known.iter().any(|id| is_called(id, name)), "no scenario is called {name}; see --list");
+    }
     let chosen = ALL.iter().filter(|scenario| is_chosen(tour, scenario.id, scenario.is_quick)).collect::<Vec<_>>();
     let mut cells = disk_sweep::cells();
     cells.retain(|cell| is_chosen(tour, &cell.to_string(), cell.is_quick()));
@@ -105,7 +111,7 @@ pub fn run(tour: &Tour) -> Result<bool> {
         tenant_cells = cover::sample(&tenant_cells, tour.seed, isolation::Cell::features);
     }
     let (chosen, cells, mut tenant_cells) = (tour.shard.of(chosen), tour.shard.of(cells), tour.shard.of(tenant_cells));
-    ensure!(chosen.len() + cells.len() + tenant_cells.len() > 0, "no scenario is called so; see --list");
+    ensure!(chosen.len() + cells.len() + tenant_cells.len() > 0, "the options leave no scenario; see --list");
     fs::create_dir_all(&tour.folder)?;
     let place = place(&tour.folder);
     let cleaner = Cleaner(place.clone());
@@ -156,8 +162,12 @@ pub fn run(tour: &Tour) -> Result<bool> {
     Ok(failed == 0 && passed > 0)
 }
 
+fn is_called(id: &str, name: &str) -> bool {
+    id.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
+}
+
 fn is_chosen(tour: &Tour, id: &str, is_quick: bool) -> bool {
-    let matches = |name: &String| id.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'));
+    let matches = |name: &String| is_called(id, name);
     let is_named = tour.scenarios.is_empty() || tour.scenarios.iter().any(matches);
     is_named && !tour.except.iter().any(matches) && tour.is_quick.is_none_or(|wanted| wanted == is_quick)
 }

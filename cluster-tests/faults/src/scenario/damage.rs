@@ -38,10 +38,7 @@ const ROUNDS: [(Kind, Harm); 4] = [
 
 /// Damages a node's files while clients work. The node has to come back by itself, with whole replicas.
 fn under_load(stage: &mut Stage) -> Result<()> {
-    for (round, (kind, harm)) in ROUNDS.into_iter().cycle().enumerate() {
-        if round >= ROUNDS.len() && !stage.goes_on() {
-            break;
-        }
+    for (kind, harm) in stage.rounds(ROUNDS) {
         let node = stage.any_node();
         stage.fault(format!("node{node} restarts, and so writes tables"), None, |stage| {
             stage.world.kill(&[node])?;
@@ -74,10 +71,7 @@ fn come_back(stage: &mut Stage, node: usize) -> Result<()> {
 
 /// Adds noise behind the end of a node's log, as a crash in the middle of a write leaves it.
 fn torn(stage: &mut Stage) -> Result<()> {
-    for bytes in [1, 512, 4096].into_iter().cycle() {
-        if !stage.goes_on() {
-            break;
-        }
+    for bytes in stage.rounds([1, 512, 4096]) {
         let node = stage.any_node();
         stage.fault(format!("{bytes} torn bytes are behind node{node}'s log"), None, |stage| {
             stage.world.kill(&[node])?;

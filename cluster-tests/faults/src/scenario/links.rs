@@ -82,21 +82,15 @@ fn flapping(stage: &mut Stage) -> Result<()> {
 }
 
 fn loss(stage: &mut Stage) -> Result<()> {
-    while stage.goes_on() {
-        // What TCP makes of every tenth packet's loss is slow; of every third, hardly anything. Then only safety
-        // counts.
-        for (percent, bound) in [(10, Some(bounds::STALL)), (1, Some(bounds::SILENCE)), (30, None)] {
-            stage.fault(format!("{percent} % of packets are lost"), bound, |stage| {
-                for (from, to) in pairs(&stage.world.all()) {
-                    stage.world.break_link(from, to, Fate::Lossy(percent))?;
-                }
-                stage.work_for(Duration::from_secs(5));
-                stage.world.heal()
-            })?;
-            if !stage.goes_on() {
-                break;
+    // What TCP makes of every tenth packet's loss is slow; of every third, hardly anything. Then only safety counts.
+    for (percent, bound) in stage.rounds([(10, Some(bounds::STALL)), (1, Some(bounds::SILENCE)), (30, None)]) {
+        stage.fault(format!("{percent} % of packets are lost"), bound, |stage| {
+            for (from, to) in pairs(&stage.world.all()) {
+                stage.world.break_link(from, to, Fate::Lossy(percent))?;
             }
-        }
+            stage.work_for(Duration::from_secs(5));
+            stage.world.heal()
+        })?;
     }
     Ok(())
 }

@@ -30,10 +30,7 @@ fn locks() -> Plan {
 }
 
 fn pause_leaders(stage: &mut Stage) -> Result<()> {
-    for seconds in [1, 5, 2, 20].into_iter().cycle() {
-        if !stage.goes_on() {
-            break;
-        }
+    for seconds in stage.rounds([1, 5, 2, 20]) {
         let leader = stage.leader()?;
         pause(stage, &[leader], Duration::from_secs(seconds), Some(bounds::SILENCE))?;
     }

@@ -56,10 +56,7 @@ fn slow(stage: &mut Stage) -> Result<()> {
 
 /// Kills a leader while every sync takes longer than the configured election timeouts.
 fn kill(stage: &mut Stage) -> Result<()> {
-    for delay in [400, 3000, 1000, 250].map(Duration::from_millis).into_iter().cycle() {
-        if !stage.goes_on() {
-            break;
-        }
+    for delay in stage.rounds([400, 3000, 1000, 250].map(Duration::from_millis)) {
         let (leader, all) = (stage.leader()?, stage.world.all());
         // An election and the first confirm after it take three writes in a row, and each may wait for a sync in flight.
         // The gap may begin with one such write before the kill, and a store that begins a new log file syncs three files.
@@ -78,9 +75,7 @@ fn kill(stage: &mut Stage) -> Result<()> {
             flowing?;
             stage.world.restart(&[leader])
         })?;
-        if stage.goes_on() {
-            stage.work_for(REBALANCING);
-        }
+        stage.work_for(REBALANCING);
     }
     Ok(())
 }
