@@ -1,6 +1,7 @@
 //! Runs Helm: the one on the PATH, or one that is installed into the cache folder.
 
 use std::{
+    fs,
     io::Write,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -103,6 +104,10 @@ pub(crate) fn output(command: &mut Command, input: &str) -> Result<String> {
 fn installed() -> Result<PathBuf> {
     let folder = paths::cache()?.join("helm").join(VERSION);
     let program = folder.join("bin/helm");
+    // Steps that run side by side install it once.
+    fs::create_dir_all(paths::cache()?)?;
+    let lock = fs::File::create(paths::cache()?.join("helm.lock")).context("cannot create the lock file for Helm")?;
+    lock.lock().context("cannot wait for another installation of Helm")?;
     if program.is_file() {
         return Ok(program);
     }

@@ -20,6 +20,8 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(3600);
 /// The files whose slow tests mostly wait, for a quarter of an hour together. They need no RabbitMQ, and run beside the others.
 const WAITING: [&str; 2] = ["test_full_disks.py", "test_problems.py"];
+/// The files that take as long as all the rest, and so run beside it too.
+const MIGRATIONS: [&str; 2] = ["test_migration.py", "test_migration_from_rabbitmq.py"];
 
 /// Runs them between two clusters of Quorate, and unless the run is quick, with all faults and RabbitMQ too.
 ///
@@ -50,11 +52,15 @@ pub fn run(root: &Path, broker: &Path, report: &mut Report) -> Result<()> {
     waiting.command.args(WAITING);
     waiting.command.env("QUORATE_SHIM", xtask::faults::build_shim(root)?);
     let rabbitmq = RabbitMq::start(root.join("target/links-rabbitmq"), true)?;
-    links.command.args(WAITING.map(|file| format!("--ignore={file}")));
-    links.command.env("RABBITMQ_HTTP", &rabbitmq.http_addresses()[0]);
-    links.command.env("RABBITMQ_4_HOME", rabbitmq::installation()?);
-    links.command.env("RABBITMQ_DEBIAN_HOME", rabbitmq::unpack()?);
-    run_all(vec![Ok(links), Ok(waiting)], report);
+    let mut migrations = program("links-migrations")?;
+    migrations.command.args(MIGRATIONS);
+    links.command.args(WAITING.iter().chain(&MIGRATIONS).map(|file| format!("--ignore={file}")));
+    for Program { command, .. } in [&mut links, &mut migrations] {
+        command.env("RABBITMQ_HTTP", &rabbitmq.http_addresses()[0]);
+        command.env("RABBITMQ_4_HOME", rabbitmq::installation()?);
+        command.env("RABBITMQ_DEBIAN_HOME", rabbitmq::unpack()?);
+    }
+    run_all(vec![Ok(links), Ok(migrations), Ok(waiting)], report);
     Ok(())
 }
 

@@ -53,6 +53,9 @@ struct Args {
     /// the serial tests of oslo.messaging with one of their three settings
     #[arg(long)]
     quick: bool,
+    /// Fail if a test is skipped for lack of a tool
+    #[arg(long)]
+    strict: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -151,7 +154,9 @@ fn run(args: &Args) -> Result<()> {
     if args.broker.is_some() {
         cluster.down()?;
     }
+    let lacking = report.lacking();
     result.and_then(|()| report.finish())?;
+    ensure!(lacking == 0 || !args.strict, "{lacking} tests were skipped for lack of a tool; see above");
     if args.broker.is_some() { cluster.clean() } else { Ok(()) }
 }
 

@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 pub struct Report {
     passed: u32,
     failed: u32,
+    lacking: u32,
     is_quick: bool,
 }
 
@@ -46,13 +47,20 @@ impl Report {
             self.passed += 1;
         } else if line.starts_with("not ok - ") {
             self.failed += 1;
+        } else if line.starts_with("skipped: ") {
+            self.lacking += 1;
         }
     }
 
     /// Prints that something is not tested because the machine or the command line lacks something. `cargo xtask test`
     /// counts these lines, and fails on them with `CI=true`.
-    pub fn skipped(&self, why: &str) {
-        println!("   skipped: {why}");
+    pub fn skipped(&mut self, why: &str) {
+        self.line(&format!("skipped: {why}"));
+    }
+
+    /// Returns how many such lines there were.
+    pub fn lacking(&self) -> u32 {
+        self.lacking
     }
 
     /// Returns how many behaviours were counted.
@@ -85,7 +93,7 @@ mod tests {
         report.record("a", Ok(()));
         report.line("ok - b");
         report.line("some output");
-        assert_eq!(report, Report { passed: 2, failed: 0, is_quick: false });
+        assert_eq!(report, Report { passed: 2, ..Report::default() });
         report.finish().unwrap();
         report.record("c", Err(anyhow!("no")));
         assert!(report.finish().is_err());

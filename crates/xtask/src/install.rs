@@ -170,7 +170,7 @@ fn is_installed(package: &str) -> bool {
     query.is_ok_and(|output| output.stdout.starts_with(b"installed"))
 }
 
-/// Waits for the other users of apt-get, which fails while another runs. Tests in parallel lanes install packages.
+/// Waits for the other users of apt-get, which fails while another runs. Steps that run side by side install packages.
 fn lock_apt() -> Result<File> {
     let cache = paths::cache()?;
     fs::create_dir_all(&cache).with_context(|| format!("cannot make {}", cache.display()))?;

@@ -22,12 +22,12 @@ const TWICE_FROM: &str = "40";
 
 /// The families of seeds, each with its first seed.
 pub(crate) const FAMILIES: [(&str, u64); 12] = [
-    ("ordinary", 1),
-    ("swarm", 7_000_000),
+    ("queues", 1),
+    ("the swarm", 7_000_000),
     ("backups", 1_000_000),
     ("moves", 2_000_000),
     ("disasters", 3_000_000),
-    ("bank", 4_000_000),
+    ("the bank", 4_000_000),
     ("MQTT", 5_000_000),
     ("message groups", 6_000_000),
     ("rounds and backups", 1_500_000),

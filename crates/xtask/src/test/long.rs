@@ -1,4 +1,4 @@
-//! `cargo xtask long`: for a given time, runs the tests that the release gate has no room for, each with a new seed.
+//! `cargo xtask long`: for a given time, runs the tests that the release gate has no room for, with new seeds.
 //!
 //! The step that has waited longest goes first, so a later run continues where this one ends.
 
@@ -20,7 +20,7 @@ use super::{
     step::{Kind, Step, select},
 };
 use crate::{
-    chart, faults, fuzz, paths,
+    chart, faults, fuzz, git, paths,
     released::{self, Build},
     shared_target, shell, shipped, sim, soak, verify,
 };
@@ -28,6 +28,8 @@ use crate::{
 const SIMULATION: &str = "build the optimised simulation";
 const LAST_RELEASE: &str = "build the last release, optimised";
 const FUZZERS: &str = "build the fuzz targets";
+/// The start of the names of the steps that draw a seed. Only they run more than once in a run.
+const SEEDED: &str = "new seed";
 /// The minutes for each family of the simulation's seeds.
 const FAMILY_MINUTES: u64 = 3;
 /// The number of steps over which the fault scenarios are spread.
@@ -42,7 +44,7 @@ pub struct LongArgs {
     /// Run only the steps whose name contains this; may be given several times
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
-    /// Print the steps in the order of their turns, and run nothing
+    /// Print the steps in the order of their turns, each with the commit of its last pass, and run nothing
     #[arg(long)]
     list: bool,
 }
@@ -67,30 +69,40 @@ pub fn run(args: &LongArgs) -> Result<()> {
     turns.retain(|(name, _)| args.only.is_empty() || args.only.iter().any(|text| name.contains(text)));
     if args.list {
         history.sort(&mut turns);
-        turns.iter().for_each(|(name, minutes)| println!("{name}: about {minutes} minutes"));
+        for (name, minutes) in &turns {
+            let last = history.passes.get(name).map_or("no commit", |(_, commit)| commit);
+            println!("{name}: about {minutes} minutes, last passed at {last:.9}");
+        }
         return Ok(());
     }
     shared_target::claim(&root)?;
+    let commit = git::resolve(&root, "HEAD").context("cannot find the commit of this checkout")?;
     let runner = Runner::new(root.join("target/long-logs"), Vec::new(), None)?;
     let (begin, mut left) = (Instant::now(), Duration::from_mins(args.minutes.into()));
     let mut outcomes: Vec<Outcome> = Vec::new();
     while let Some(name) = history.next(&mut turns, left) {
         let mut steps = select(steps(), |step| step.name == name);
-        steps.retain(|step| {
-            step.name == name || !outcomes.iter().any(|done| done.name == step.name && done.is_complete())
-        });
+        let is_built = |step: &Step| outcomes.iter().any(|done| done.name == step.name && done.is_complete());
+        steps.retain(|step| step.name == name || !is_built(step));
         outcomes.extend(runner.run(&steps, &Costs::default(), false, |_| Ok(())));
-        // Otherwise a build has failed.
-        let Some(own) = outcomes.last().filter(|last| last.name == name) else { break };
-        left = left.saturating_sub(own.elapsed);
-        if own.is_complete() {
-            history.note(&name)?;
-        } else {
-            // Another turn would replace its logs.
+        // It is missing if one of its builds has failed.
+        let own = outcomes.last().filter(|last| last.name == name);
+        left = left.saturating_sub(own.map_or(Duration::ZERO, |own| own.elapsed));
+        let has_passed = own.is_some_and(Outcome::is_complete);
+        if has_passed {
+            history.note(&name, &commit)?;
+        }
+        // Another turn would replace the logs of a failure, or repeat the same work.
+        if !has_passed || !name.starts_with(SEEDED) {
             turns.retain(|(other, _)| *other != name);
         }
     }
-    ensure!(!outcomes.is_empty(), "no step fits into {} minutes; --list prints what each takes", args.minutes);
+    turns.retain(|(name, _)| outcomes.iter().all(|done| done.name != *name));
+    let waiting = turns.iter().map(|(name, minutes)| format!("{name} ({minutes} min)")).collect::<Vec<_>>().join("; ");
+    ensure!(!outcomes.is_empty(), "no step fits into {} minutes: {waiting}", args.minutes);
+    if !turns.is_empty() {
+        println!("\nLeft to a later run: {waiting}");
+    }
     super::conclude(&outcomes, outcomes.len(), begin, true)
 }
 
@@ -112,11 +124,14 @@ pub(super) fn steps() -> Vec<Step> {
 fn turns() -> Vec<Turn> {
     let families = sim::FAMILIES.map(|(name, first)| {
         let work = move |_: &Path| sim::explore(first, new_seed(), Duration::from_mins(FAMILY_MINUTES));
-        (Step::new(&format!("new seeds: {name}"), Kind::Computes, work).after(&[SIMULATION]), FAMILY_MINUTES)
+        (
+            Step::new(&format!("{SEEDED}: simulation of {name}"), Kind::Computes, work).after(&[SIMULATION]),
+            FAMILY_MINUTES,
+        )
     });
     let scenarios = (1..=FAULT_SHARDS).map(|number| {
         let shard = format!("{number}/{FAULT_SHARDS}");
-        let name = format!("timed faults {shard}");
+        let name = format!("{SEEDED}: timed faults {shard}");
         let work = move |root: &Path| with_release(root, |old| faults::timed_scenarios(root, old, &shard, new_seed()));
         (Step::new(&name, Kind::Timed, work).after(&[BROKER, LAST_RELEASE]), 8)
     });
@@ -126,18 +141,25 @@ fn turns() -> Vec<Turn> {
     let properties =
         |root: &Path| shell::run(plan::unit_tests(root, &[])?.env("PROPTEST_RNG_SEED", new_seed().to_string()));
     let mut turns = vec![
-        (on_broker("new cells of the disk sweep", 1, |root| faults::sweep_disks(root, new_seed())), 6),
-        (Step::new("new cases of the property tests", Kind::Waits(1), properties).after(&[TESTS]), 8),
+        (on_broker(&format!("{SEEDED}: disk sweep"), 1, |root| faults::sweep_disks(root, new_seed())), 6),
+        (Step::new(&format!("{SEEDED}: property tests"), Kind::Waits(1), properties).after(&[TESTS]), 8),
     ];
     turns.extend(families.into_iter().chain(scenarios));
     turns.extend([
         (
-            Step::new("isolation and quotas", Kind::Timed, |root| faults::isolation(root, new_seed())).after(&[BROKER]),
+            Step::new(&format!("{SEEDED}: isolation and quotas"), Kind::Timed, |root| {
+                faults::isolation(root, new_seed())
+            })
+            .after(&[BROKER]),
             12,
         ),
         (on_broker("whole repair sweep", 1, |root| faults::sweep_repairs(root, false)), 20),
         (Step::new("timed pods", Kind::Timed, pods).after(&[BROKER, LAST_RELEASE]), 15),
-        (Step::new("libFuzzer", Kind::Computes, |_| fuzz::run(&fuzz::FuzzArgs::default())).after(&[FUZZERS]), 7),
+        (
+            Step::new(&format!("{SEEDED}: libFuzzer"), Kind::Computes, |_| fuzz::run(&fuzz::FuzzArgs::default()))
+                .after(&[FUZZERS]),
+            7,
+        ),
         (Step::new("dependencies", Kind::Computes, verify::dependencies), 5),
         (Step::new("rustdoc", Kind::Computes, verify::documentation).after(&[ROCKSDB]), 10),
         (Step::new("cargo install --git", Kind::Computes, shipped::check_cargo_install).after(&[ROCKSDB_SOURCE]), 15),
@@ -162,8 +184,8 @@ fn with_release(root: &Path, work: impl FnOnce(PathBuf) -> Result<()>) -> Result
 /// The order in which steps have passed on this machine.
 struct History {
     file: PathBuf,
-    /// The number of each step's last pass, counted over all steps.
-    passes: BTreeMap<String, u64>,
+    /// The number of each step's last pass, counted over all steps, and its commit.
+    passes: BTreeMap<String, (u64, String)>,
 }
 
 impl History {
@@ -185,9 +207,9 @@ impl History {
         turns.iter().find(|(_, minutes)| Duration::from_mins(*minutes) <= left).map(|(name, _)| name.clone())
     }
 
-    fn note(&mut self, name: &str) -> Result<()> {
-        let last = self.passes.values().max().copied().unwrap_or(0);
-        self.passes.insert(name.to_owned(), last + 1);
+    fn note(&mut self, name: &str, commit: &str) -> Result<()> {
+        let last = self.passes.values().map(|(number, _)| *number).max().unwrap_or(0);
+        self.passes.insert(name.to_owned(), (last + 1, commit.to_owned()));
         let fresh = self.file.with_extension("new");
         let written =
             fs::write(&fresh, serde_json::to_vec(&self.passes)?).and_then(|()| fs::rename(&fresh, &self.file));
@@ -205,7 +227,7 @@ mod tests {
         let run = |minutes| {
             let mut turns = [("a", 1), ("long", 60), ("b", 1)].map(|(name, minutes)| (name.to_owned(), minutes));
             let mut history = History::read(folder.path().join("long.json")).unwrap();
-            history.next(&mut turns, Duration::from_mins(minutes)).inspect(|name| history.note(name).unwrap())
+            history.next(&mut turns, Duration::from_mins(minutes)).inspect(|name| history.note(name, "").unwrap())
         };
         assert_eq!([5, 5, 5, 60, 60].map(|minutes| run(minutes).unwrap()), ["a", "b", "a", "long", "b"]);
         assert_eq!(run(0), None);

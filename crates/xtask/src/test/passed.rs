@@ -17,7 +17,18 @@ use super::{runner::Outcome, step::Step, tally::Tally};
 use crate::{git, paths, shell};
 
 /// The prefixes of the variables that choose or shrink a step's tests. A pass with one of them is not a whole one.
-const NARROWING: [&str; 5] = ["AMQP10_", "CONFORMANCE_", "FAULTS_", "PROPTEST_CASES", "PYTEST_ADDOPTS"];
+const NARROWING: [&str; 10] = [
+    "AMQP10_",
+    "CONFORMANCE_",
+    "DIFFERENTIAL_",
+    "FAULTS_",
+    "FUZZ_CHANGES",
+    "PROPTEST_CASES",
+    "PYTEST_ADDOPTS",
+    "QUICK",
+    "QUORATE_WRITE_GOLDEN",
+    "WRITE_GOLDEN",
+];
 
 /// The machine's tools that most steps use, and how to ask each for its version.
 const TOOLS: [[&str; 2]; 4] =

@@ -128,19 +128,18 @@ fn without_nodes(packages: Vec<String>) -> Vec<Step> {
 fn conformance_parts(is_full: bool) -> Vec<Step> {
     let part = |name: &'static str| {
         let step = on_broker(&format!("conformance: {name}"), 1, move |root| {
-            conformance::run(root, &cargo::binary(cargo::BROKER)?, &[name], true)
+            conformance::run(root, &cargo::binary(cargo::BROKER)?, name, true)
         });
         if conformance::FIRST_LEVEL.contains(&name) { step.quick() } else { step }
     };
     let with_slow = |name: &'static str, slots| {
-        let all = move |root: &Path| conformance::run(root, &cargo::binary(cargo::BROKER)?, &[name], false);
+        let all = move |root: &Path| conformance::run(root, &cargo::binary(cargo::BROKER)?, name, false);
         if is_full { on_broker(&format!("conformance: {name} (all)"), slots, all) } else { part(name) }
     };
     // Stored data must open with the RocksDB that users get.
     let golden =
-        on_package("conformance: golden (all)", 2, |root, broker| conformance::run(root, broker, &["golden"], false));
-    let plain =
-        ["minority", "edges", "bad-input", "conversions", "amqp10", "ordinary", "adversarial", "life", "zeromq"];
+        on_package("conformance: golden (all)", 2, |root, broker| conformance::run(root, broker, "golden", false));
+    let plain = ["minority", "edges", "bad-input", "conversions", "amqp10", "ordinary", "adversarial", "life"];
     let mut steps = Vec::from(plain.map(part));
     steps.extend([
         part("behaviours").holding(STOCK_CLIENTS).reading(&[METRICS]),
@@ -148,9 +147,10 @@ fn conformance_parts(is_full: bool) -> Vec<Step> {
         part("secure").holding(STOCK_CLIENTS).reading(&[ROUTES]),
         with_slow("suites", 1).holding(STOCK_CLIENTS),
         with_slow("senders", 1).holding(PYTHON_CLIENT).reading(&[OPENSTACK]),
-        with_slow("links", 2).reading(&[OPENSTACK, ROUTES]),
+        with_slow("links", 3).reading(&[OPENSTACK, ROUTES]),
         with_slow("mqtt", 1),
         with_slow("stomp", 1),
+        with_slow("zeromq", 1),
         with_slow("tools", 1),
         if is_full { golden } else { part("golden") },
     ]);
