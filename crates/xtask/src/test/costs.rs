@@ -10,6 +10,22 @@ use super::step::{Kind, Step};
 pub(super) const FILE: &str = "cluster-tests/costs.tsv";
 /// Two cores that are 90 % busy need 150 minutes for this.
 const GATE_CPU_MINUTES_MAX: u64 = 270;
+/// The steps of the gate whose cost is not recorded, and so is missing from its budget. Every other step needs a row.
+const UNMEASURED: [&str; 13] = [
+    "OpenStack",
+    "chart: kubelet",
+    "chart: slow pods",
+    "conformance of the package",
+    "conformance: links (all)",
+    "faults: disk sweep",
+    "faults: slow scenarios 1/4",
+    "faults: slow scenarios 2/4",
+    "faults: slow scenarios 3/4",
+    "faults: slow scenarios 4/4",
+    "faults: time bounds",
+    "manual: shell blocks",
+    "queue index at full size",
+];
 const HEADER: &str = "# CPU seconds, seconds, step. `cargo xtask test --record-costs` writes this; docs/dev/TESTING.md has the method.\n";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +89,12 @@ impl Costs {
     /// Returns what is wrong with the costs of the gate's steps. `others` may have a cost too.
     pub(super) fn findings(&self, gate: &[Step], others: &[Step]) -> Vec<String> {
         let mut findings = Vec::new();
+        for Step { name, .. } in
+            gate.iter().filter(|step| self.of(step).is_none() && !UNMEASURED.contains(&&*step.name))
+        {
+            findings
+                .push(format!("{FILE}: no cost; run cargo xtask test --full --fresh --record-costs --only '{name}'"));
+        }
         for name in self.0.keys().filter(|name| gate.iter().chain(others).all(|step| step.name != **name)) {
             findings.push(format!("{FILE}: there is no step '{name}'; delete its row"));
         }
@@ -112,11 +134,11 @@ mod tests {
     }
 
     #[test]
-    fn the_gate_keeps_its_budget_and_each_cost_has_a_step() {
+    fn the_gate_needs_a_cost_for_each_step_and_keeps_its_budget() {
         let findings = |text| Costs::parse(text).unwrap().findings(&steps(), &[]).join("\n");
         assert_eq!(findings("16199\t1\ta\n1\t1\tb, timed"), "");
         assert!(findings("16200\t1\ta\n1\t1\tb, timed").contains("takes 271 of at most 270"));
         let renamed = findings("1\t1\ta\n1\t1\tb");
-        assert!(renamed.contains("no step 'b'"), "{renamed}");
+        assert!(renamed.contains("--only 'b, timed'") && renamed.contains("no step 'b'"), "{renamed}");
     }
 }
