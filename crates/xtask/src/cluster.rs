@@ -196,8 +196,8 @@ impl Cluster {
     pub fn pid(&self, number: usize) -> Result<Option<u32>> {
         ensure!((1..=NODES).contains(&number), "nodes are numbered 1 to {NODES}");
         let Some(file) = ClusterFile::read(&self.spec)? else { return Ok(None) };
-        let pid = file.nodes.get(number - 1).and_then(|node| node.pid);
-        Ok(pid.filter(|pid| process::is_alive(*pid, &self.marker(number))))
+        let Some(node) = file.nodes.get(number - 1).filter(|node| node.started.is_some()) else { return Ok(None) };
+        Ok(node.pid.filter(|pid| process::start_time(*pid) == node.started))
     }
 
     /// Asks a node over HTTP whether it is ready for clients.
@@ -226,12 +226,6 @@ impl Cluster {
         self.record(number, Some(pid))
     }
 
-    /// The text by which a node's process is known: the path of its configuration file, which is in its command line
-    /// and in no other.
-    fn marker(&self, number: usize) -> String {
-        self.spec.node(number).config_file().to_string_lossy().into_owned()
-    }
-
     fn running(&self, numbers: &[usize]) -> Result<Vec<(usize, u32)>> {
         let pid =
             |number: &usize| Ok((*number, self.pid(*number)?.with_context(|| format!("node{number} does not run"))?));
@@ -242,7 +236,7 @@ impl Cluster {
         let deadline = Instant::now() + timeout;
         for (number, pid) in pids {
             let left = deadline.saturating_duration_since(Instant::now());
-            process::wait_until_gone(*pid, &self.marker(*number), left).with_context(|| format!("node{number}"))?;
+            process::wait_until_gone(*pid, left).with_context(|| format!("node{number}"))?;
             self.record(*number, None)?;
         }
         Ok(())
@@ -251,6 +245,7 @@ impl Cluster {
     fn record(&self, number: usize, pid: Option<u32>) -> Result<()> {
         let mut file = ClusterFile::read(&self.spec)?.unwrap_or_else(|| ClusterFile::new(&self.spec));
         file.nodes[number - 1].pid = pid;
+        file.nodes[number - 1].started = pid.and_then(process::start_time);
         file.write(&self.spec)
     }
 

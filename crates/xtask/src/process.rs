@@ -32,18 +32,15 @@ pub fn spawn_detached(command: &mut Command, log: &Path) -> Result<u32> {
     Ok(Process::spawn(command.process_group(0), log)?.detach())
 }
 
-/// Whether the process runs and has `marker` in its command line. The marker tells it from a later process to which the
-/// system gave the same id.
-pub fn is_alive(pid: u32, marker: &str) -> bool {
-    let folder = Path::new("/proc").join(pid.to_string());
+/// Returns when a process started, as the system writes it; `None` once it has ended. The time tells it from a later process
+/// with the same id. The command line cannot: it is wrong or cut short while a process becomes another program.
+pub fn start_time(pid: u32) -> Option<String> {
     if Path::new("/proc/self").exists() {
-        let Ok(stat) = fs::read_to_string(folder.join("stat")) else { return false };
-        let Ok(line) = fs::read(folder.join("cmdline")) else { return false };
-        return is_running(&stat) && is_marked(&line, marker);
+        return start_time_in(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?).map(str::to_owned);
     }
-    let mut ps = Command::new("ps");
-    ps.args(["-o", "stat=,command=", "-p", &pid.to_string()]);
-    shell::capture(&mut ps).is_ok_and(|line| !line.starts_with('Z') && line.contains(marker))
+    let line = shell::capture(Command::new("ps").args(["-o", "stat=,lstart=", "-p", &pid.to_string()])).ok()?;
+    let (state, time) = line.trim().split_once(' ')?;
+    (!state.starts_with('Z')).then(|| time.trim().to_owned())
 }
 
 /// Sends a signal, named as `kill -s` names it.
@@ -58,30 +55,23 @@ pub fn signal(pid: u32, name: &str) -> Result<()> {
 ///
 /// # Errors
 /// When the process is still there after `timeout`.
-pub fn wait_until_gone(pid: u32, marker: &str, timeout: Duration) -> Result<()> {
+pub fn wait_until_gone(pid: u32, timeout: Duration) -> Result<()> {
     harness::until(timeout, || {
-        ensure!(!is_alive(pid, marker), "process {pid} is still there");
+        ensure!(start_time(pid).is_none(), "process {pid} is still there");
         Ok(())
     })
 }
 
-/// Whether a command line contains the marker. An empty one counts too: it is empty for a moment while a new process
-/// becomes its program.
-fn is_marked(line: &[u8], marker: &str) -> bool {
-    line.is_empty() || String::from_utf8_lossy(line).contains(marker)
-}
-
-/// Whether any thread of the process runs, from its line of `/proc/<pid>/stat` (the program's name in it may hold
-/// anything). The first thread of a killed process is a zombie while others still end, for example in an fsync; until
-/// the last has ended, the process's sockets stay open.
-fn is_running(stat: &str) -> bool {
-    /// Where the number of threads stands, counted from the state.
+/// Reads the start time from a line of `/proc/<pid>/stat` (the program's name in it may hold anything), if any thread runs.
+/// The first thread of a killed process is a zombie while others still end, for example in an fsync; until the last has
+/// ended, the process's sockets stay open.
+fn start_time_in(stat: &str) -> Option<&str> {
+    /// Where the number of threads and the start time stand, counted from the state.
     const THREADS: usize = 17;
-    let Some((_, fields)) = stat.rsplit_once(") ") else { return false };
-    let mut fields = fields.split(' ');
-    let is_zombie = fields.next() == Some("Z");
-    let threads = fields.nth(THREADS - 1).and_then(|count| count.parse::<u32>().ok());
-    !is_zombie || threads > Some(1)
+    const START_TIME: usize = 19;
+    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    let has_ended = fields[0] == "Z" && fields.get(THREADS)?.parse::<u32>().ok()? <= 1;
+    if has_ended { None } else { fields.get(START_TIME).copied() }
 }
 
 #[cfg(test)]
@@ -89,22 +79,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_detached_process_is_seen_until_it_is_killed() {
+    fn a_process_is_known_while_it_becomes_other_programs_and_until_it_is_killed() {
         let folder = tempfile::tempdir().unwrap();
-        let log = folder.path().join("log");
-        let pid = spawn_detached(Command::new("/bin/sleep").arg("612"), &log).unwrap();
-        assert!(is_alive(pid, "612"));
-        // Whatever it is still becoming, it does not become that.
-        wait_until_gone(pid, "another program", Duration::from_secs(10)).unwrap();
+        let (mut script, log) = (Command::new("sh"), folder.path().join("log"));
+        let pid = spawn_detached(script.args(["-c", "exec env sh -c 'echo; exec sleep 3600'"]), &log).unwrap();
+        let started = start_time(pid).unwrap();
+        while fs::read(&log).unwrap().is_empty() {
+            assert_eq!(start_time(pid).unwrap(), started);
+        }
+        assert_eq!(start_time(pid).unwrap(), started);
         signal(pid, "KILL").unwrap();
-        wait_until_gone(pid, "612", Duration::from_secs(10)).unwrap();
-    }
-
-    #[test]
-    fn a_process_that_is_still_becoming_its_program_counts_as_alive() {
-        assert!(is_marked(b"", "quorate"));
-        assert!(is_marked(b"quorate\0server\0", "quorate"));
-        assert!(!is_marked(b"sleep\x00612\x00", "quorate"));
+        wait_until_gone(pid, Duration::from_hours(1)).unwrap();
     }
 
     #[test]
@@ -112,9 +97,9 @@ mod tests {
         let stat = |state, threads| {
             format!("12 (a) b) {state} 1 12 12 0 -1 4227084 2938 0 19 2 1 3 3 1 20 0 {threads} 0 1109546 0 0")
         };
-        assert!(is_running(&stat("S", 1)));
-        assert!(is_running(&stat("Z", 2)));
-        assert!(!is_running(&stat("Z", 1)));
-        assert!(!is_running("12"));
+        assert_eq!(start_time_in(&stat("S", 1)), Some("1109546"));
+        assert_eq!(start_time_in(&stat("Z", 2)), Some("1109546"));
+        assert_eq!(start_time_in(&stat("Z", 1)), None);
+        assert_eq!(start_time_in("12"), None);
     }
 }

@@ -156,7 +156,7 @@ pub(super) fn sweep() {
         let pids = pids.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
         for pid in pids.split_ascii_whitespace().filter_map(|pid| pid.parse::<u32>().ok()) {
             process::signal(pid, "KILL").ok();
-            process::wait_until_gone(pid, "", std::time::Duration::from_secs(10)).ok();
+            process::wait_until_gone(pid, std::time::Duration::from_secs(10)).ok();
         }
         ip(&["netns", "delete", &name]).ok();
     }

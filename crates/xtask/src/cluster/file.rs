@@ -21,6 +21,8 @@ pub struct NodeEntry {
     pub name: String,
     /// The node's process id; null while the node does not run.
     pub pid: Option<u32>,
+    /// When that process started, which tells it from a later one with the same id.
+    pub started: Option<String>,
     /// The address for AMQP clients.
     pub amqp: String,
     /// The address of the HTTP API, with health and metrics.
@@ -47,6 +49,7 @@ impl ClusterFile {
             data_dir: node.data_dir().to_string_lossy().into_owned(),
             name: node.name,
             pid: None,
+            started: None,
             amqp: node.amqp,
             http: node.http,
             peer: node.peer,
