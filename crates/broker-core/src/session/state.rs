@@ -212,7 +212,11 @@ impl Session {
         let handover =
             if self.is_owner_gone() { queues::handover(&mut shared.client, claim)? } else { queue::Handover::Refuse };
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
-        let create = creates.then(|| create_command(&shared.client.services.metadata().read(), place.queue));
+        let create = {
+            // It may have been deleted since this session found it.
+            let machine = shared.client.services.metadata().read();
+            (creates && machine.queue_by_id(place.queue).is_some()).then(|| create_command(&machine, place.queue))
+        };
         let endpoint = &mut self.endpoint;
         endpoint.holds_in(place.group);
         let chunk = endpoint.chunk(shared, place.group);

@@ -38,6 +38,23 @@ async fn the_first_connects_of_a_virtual_host_need_no_lease_on_the_metadata() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_connect_does_not_bring_back_a_state_queue_that_was_deleted_meanwhile() {
+    let (fake, broker) = Fake::start();
+    drop(connect(&broker, named("first")).await);
+    let queue = broker.read_metadata().queue(b"/", b"amq.state").unwrap().id;
+    fake.hold();
+    let mut peer = Peer::open(&broker, Config::default(), named("second"));
+    assert_eq!(peer.take().await, []);
+    // The session sends its claim again before it hears of the deletion.
+    fake.release_without_answers();
+    fake.change(metadata::Command::DeleteQueue { queue });
+    fake.clear_log();
+    peer.take().await;
+    let commands: Vec<_> = fake.log().into_iter().flat_map(|chunk| chunk.commands).collect();
+    assert!(matches!(commands[0], ::queue::Command::Attach { .. }), "{commands:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_connect_waits_until_the_last_connection_has_read_its_socket() {
     for (disconnects, expected) in [(true, &["last", "next"][..]), (false, &["last", "will", "next"])] {
         let (_fake, broker) = Fake::start();
