@@ -9,7 +9,7 @@ use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{
     routes::Routes,
-    same::{Arguments, header_matches},
+    same::{Arguments, Exact},
     targets::Target,
     walk::{LOOKUP_STEPS, Walk},
 };
@@ -17,8 +17,19 @@ use crate::{
 /// The binding argument that says whether all of the other arguments must match, or any.
 const MATCH: &str = "x-match";
 
+/// A header's name and value. As a binding's condition, a void value asks only for the header's presence.
+type Header = (ShortStr, Exact);
+/// Bindings by their numbers, each with the headers that a message must have besides the one that has led to it.
+type Candidates = BTreeMap<u64, (Target, Box<[Header]>)>;
+
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Headers(BTreeMap<Key, Entry>);
+pub(crate) struct Headers {
+    bindings: BTreeMap<Key, Entry>,
+    /// The number of the latest binding.
+    numbered: u64,
+    /// A binding that needs any of its headers stands under each, one that needs all under one, or under `None` if it names none.
+    index: BTreeMap<Option<Header>, Candidates>,
+}
 
 /// What the arguments of a binding ask of a message's headers.
 #[derive(Clone, Debug)]
@@ -38,8 +49,10 @@ struct Key {
 
 #[derive(Clone, Debug)]
 struct Entry {
-    /// Follows from the arguments.
-    wanted: HeaderConditions,
+    /// It stands for the key, which would cost as much to compare in each place as the binding has headers.
+    number: u64,
+    /// Its places in the index.
+    listed: Vec<Option<Header>>,
     /// How often the binding was added.
     count: usize,
 }
@@ -65,61 +78,92 @@ impl HeaderConditions {
 
 impl Headers {
     pub(crate) fn bind(&mut self, key: &ShortStr, arguments: &FieldTable, target: &Target) {
-        let new = || Entry { wanted: HeaderConditions::of(arguments), count: 0 };
-        self.0.entry(Key::new(key, arguments, target)).or_insert_with(new).count += 1;
+        let key = Key::new(key, arguments, target);
+        if let Some(entry) = self.bindings.get_mut(&key) {
+            entry.count += 1;
+            return;
+        }
+        let HeaderConditions { all, headers } = HeaderConditions::of(arguments);
+        let mut wanted: Vec<Header> = headers.iter().map(header).collect();
+        let listed = if all { vec![self.take_rarest(&mut wanted)] } else { wanted.drain(..).map(Some).collect() };
+        self.numbered += 1;
+        for place in &listed {
+            self.index
+                .entry(place.clone())
+                .or_default()
+                .insert(self.numbered, (target.clone(), wanted.as_slice().into()));
+        }
+        self.bindings.insert(key, Entry { number: self.numbered, listed, count: 1 });
     }
 
     pub(crate) fn unbind(&mut self, key: &ShortStr, arguments: &FieldTable, target: &Target) -> bool {
-        let btree_map::Entry::Occupied(mut entry) = self.0.entry(Key::new(key, arguments, target)) else {
-            return false;
-        };
+        let key = Key::new(key, arguments, target);
+        let btree_map::Entry::Occupied(mut entry) = self.bindings.entry(key) else { return false };
         entry.get_mut().count -= 1;
         if entry.get().count == 0 {
-            entry.remove();
+            unlist(&mut self.index, entry.remove());
         }
         true
     }
 
     /// Removes all bindings that lead to `target`.
     pub(crate) fn forget(&mut self, target: &Target) {
-        self.0.retain(|key, _| key.target != *target);
+        for (_, entry) in self.bindings.extract_if(.., |key, _| key.target == *target) {
+            unlist(&mut self.index, entry);
+        }
     }
 
     /// The destinations of all bindings, one for each binding.
     pub(crate) fn targets(&self) -> impl Iterator<Item = Target> {
-        self.0.iter().flat_map(|(key, entry)| iter::repeat_n(key.target.clone(), entry.count))
+        self.bindings.iter().flat_map(|(key, entry)| iter::repeat_n(key.target.clone(), entry.count))
     }
 
     /// Adds the destinations of all bindings that match. A message without headers counts as one with an empty table of
     /// them.
     pub(crate) fn find(&self, walk: &Walk<'_>, routes: &mut Routes) {
-        if self.0.is_empty() {
+        if self.bindings.is_empty() {
             return;
         }
-        let headers = walk.headers().map_or(&[][..], |table| &table.0);
-        let mut by_name: Vec<&(ShortStr, FieldValue)> = headers.iter().collect();
-        by_name.sort_by(|a, b| a.0.cmp(&b.0));
-        routes.count(LOOKUP_STEPS * by_name.len());
-        for (key, entry) in &self.0 {
-            routes.count(1 + LOOKUP_STEPS * entry.wanted.headers.len());
-            if entry.matches(&by_name) {
-                routes.push_target(&key.target);
+        let fields = walk.headers().map_or(&[][..], |table| &table.0);
+        routes.count(3 * LOOKUP_STEPS * fields.len());
+        // Of headers with the same name the last counts.
+        let mut headers: Vec<Header> = fields.iter().rev().map(header).collect();
+        headers.sort_by(|a, b| a.0.cmp(&b.0));
+        headers.dedup_by(|a, b| a.0 == b.0);
+        let has = |(name, wanted): &Header| {
+            let found = headers.binary_search_by(|(there, _)| there.cmp(name));
+            found.is_ok_and(|at| *wanted == Exact::VOID || *wanted == headers[at].1)
+        };
+        let met = headers.iter().flat_map(|header| [Some(header.clone()), Some((header.0.clone(), Exact::VOID))]);
+        for (target, others) in
+            met.chain([None]).filter_map(|place| self.index.get(&place)).flat_map(Candidates::values)
+        {
+            routes.count(1 + LOOKUP_STEPS * others.len());
+            if others.iter().all(has) {
+                routes.push_target(target);
             }
         }
     }
+
+    /// Takes the header under which the fewest bindings stand: one that they all share tells none apart.
+    fn take_rarest(&self, wanted: &mut Vec<Header>) -> Option<Header> {
+        let listed = |at: &usize| self.index.get(&Some(wanted[*at].clone())).map_or(0, Candidates::len);
+        let rarest = (0..wanted.len()).min_by_key(listed)?;
+        Some(wanted.remove(rarest))
+    }
 }
 
-impl Entry {
-    fn matches(&self, by_name: &[&(ShortStr, FieldValue)]) -> bool {
-        let has = |(name, wanted): &(ShortStr, FieldValue)| {
-            // Of headers with the same name the last counts.
-            let after = by_name.partition_point(|(there, _)| there <= name);
-            match after.checked_sub(1).map(|at| by_name[at]) {
-                // A wanted void asks for the header's presence only.
-                Some((there, header)) if there == name => *wanted == FieldValue::Void || header_matches(wanted, header),
-                Some(_) | None => false,
+fn header((name, value): &(ShortStr, FieldValue)) -> Header {
+    (name.clone(), Exact::of_header(value))
+}
+
+fn unlist(index: &mut BTreeMap<Option<Header>, Candidates>, entry: Entry) {
+    for place in entry.listed {
+        if let btree_map::Entry::Occupied(mut candidates) = index.entry(place) {
+            candidates.get_mut().remove(&entry.number);
+            if candidates.get().is_empty() {
+                candidates.remove();
             }
-        };
-        if self.wanted.all { self.wanted.headers.iter().all(has) } else { self.wanted.headers.iter().any(has) }
+        }
     }
 }

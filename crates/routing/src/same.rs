@@ -4,38 +4,60 @@ use std::cmp::Ordering;
 
 use types::{FieldTable, FieldValue, ShortStr};
 
-/// The arguments of a binding, in a total order in which the order of their names makes no difference.
+/// A value in a total order, in which values of different types differ.
 #[derive(Clone, Debug)]
-pub(crate) struct Arguments(Vec<(ShortStr, FieldValue)>);
+pub(crate) struct Exact(FieldValue);
+
+/// The arguments of a binding, in a total order in which the order of their names makes no difference.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Arguments(Vec<(ShortStr, Exact)>);
 
 impl Arguments {
     pub(crate) fn new(table: &FieldTable) -> Self {
-        let mut fields = table.0.clone();
+        let mut fields: Vec<_> = table.0.iter().map(|(name, value)| (name.clone(), Exact(value.clone()))).collect();
         // Fields with equal names stay in their order.
         fields.sort_by(|a, b| a.0.cmp(&b.0));
         Arguments(fields)
     }
 }
 
-impl Ord for Arguments {
-    fn cmp(&self, other: &Self) -> Ordering {
-        compare_fields(&self.0, &other.0)
+impl Exact {
+    pub(crate) const VOID: Exact = Exact(FieldValue::Void);
+
+    /// Returns the form in which a header equals the value that a binding asks for. The types of whole numbers do not matter,
+    /// nor whether a text came as long string or as bytes: RabbitMQ compares Erlang terms without their AMQP types, and
+    /// exactly, so that no float equals a whole number. What is inside an array or a table is compared with its types.
+    /// (RabbitMQ reads a timestamp among the headers as milliseconds and one among the arguments as seconds, so that these
+    /// never match; here they do.)
+    pub(crate) fn of_header(value: &FieldValue) -> Self {
+        Exact(match value {
+            FieldValue::Bytes(bytes) => FieldValue::LongStr(bytes.clone()),
+            FieldValue::F32(number) => FieldValue::F64(f64::from(*number)),
+            FieldValue::Timestamp(seconds) => i64::try_from(*seconds).map_or_else(|_| value.clone(), FieldValue::I64),
+            _ => value.as_i64().map_or_else(|| value.clone(), FieldValue::I64),
+        })
     }
 }
 
-impl PartialOrd for Arguments {
+impl Ord for Exact {
+    fn cmp(&self, other: &Self) -> Ordering {
+        compare(&self.0, &other.0)
+    }
+}
+
+impl PartialOrd for Exact {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Arguments {
+impl PartialEq for Exact {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other).is_eq()
     }
 }
 
-impl Eq for Arguments {}
+impl Eq for Exact {}
 
 /// Orders values by type, then by content. Floats are compared by their bits, so NaN is equal to itself.
 fn compare(a: &FieldValue, b: &FieldValue) -> Ordering {
@@ -78,43 +100,14 @@ fn type_and_number(value: &FieldValue) -> (u8, i128) {
     }
 }
 
-/// Whether a header has the value that a binding asks for. The types of whole numbers do not matter, nor whether a text
-/// came as long string or as bytes: RabbitMQ compares Erlang terms without their AMQP types, and exactly, so that no
-/// float equals a whole number. What is inside an array or a table is compared with its types. (RabbitMQ reads a
-/// timestamp among the headers as milliseconds and one among the arguments as seconds, so that these never match; here
-/// they do.)
+/// Whether a header has the value that a binding asks for.
 pub(crate) fn header_matches(wanted: &FieldValue, header: &FieldValue) -> bool {
-    if let (Some(a), Some(b)) = (text(wanted), text(header)) {
-        return a == b;
-    }
-    if let (Some(a), Some(b)) = (whole(wanted), whole(header)) {
-        return a == b;
-    }
-    match (float(wanted), float(header)) {
-        (Some(a), Some(b)) => a.to_bits() == b.to_bits(),
-        (None, None) => compare(wanted, header).is_eq(),
-        (Some(_), None) | (None, Some(_)) => false,
-    }
+    Exact::of_header(wanted) == Exact::of_header(header)
 }
 
 fn text(value: &FieldValue) -> Option<&[u8]> {
     match value {
         FieldValue::LongStr(bytes) | FieldValue::Bytes(bytes) => Some(bytes),
-        _ => None,
-    }
-}
-
-fn whole(value: &FieldValue) -> Option<i128> {
-    match value {
-        FieldValue::Timestamp(seconds) => Some(i128::from(*seconds)),
-        value => value.as_i64().map(i128::from),
-    }
-}
-
-fn float(value: &FieldValue) -> Option<f64> {
-    match value {
-        FieldValue::F32(number) => Some(f64::from(*number)),
-        FieldValue::F64(number) => Some(*number),
         _ => None,
     }
 }

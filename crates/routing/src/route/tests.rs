@@ -243,6 +243,28 @@ fn headers_exchanges_match_all_or_any() {
 }
 
 #[test]
+fn bindings_of_a_headers_exchange_that_do_not_match_cost_nothing() {
+    let steps = |how, bindings| {
+        let mut world = World::new();
+        world.exchange("x", ExchangeKind::Headers, None);
+        for id in 0..bindings {
+            let kind = ("kind", text(if how == "all" { "shared" } else { "other" }));
+            world.with_headers(
+                "x",
+                if id == 7 { 1 } else { 2 },
+                &[("x-match", text(how)), kind, ("id", FieldValue::I32(id))],
+            );
+        }
+        let headers = fields(&[("kind", text("shared")), ("id", FieldValue::U8(7))]);
+        assert_eq!(world.route_with("x", "", Some(headers)), [1]);
+        world.routes.steps()
+    };
+    for how in ["all", "any"] {
+        assert_eq!(steps(how, 10), steps(how, 1000), "{how}");
+    }
+}
+
+#[test]
 fn headers_that_begin_with_x_count_only_when_asked_for() {
     let mut world = World::new();
     world.exchange("x", ExchangeKind::Headers, None);
