@@ -24,3 +24,8 @@ pub fn algorithm(hash: &PasswordHash) -> Algorithm {
         HashAlgorithm::Argon2id => Algorithm::Argon2id,
     }
 }
+
+/// Returns a hash as [`auth`] checks it.
+pub(crate) fn parts(hash: &PasswordHash) -> (Algorithm, &[u8]) {
+    (algorithm(hash), &hash.salted)
+}

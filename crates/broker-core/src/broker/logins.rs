@@ -143,31 +143,33 @@ impl Broker {
     /// and does not limit guessing.
     pub fn authenticate(&self, name: &[u8], password: &[u8], peer: IpAddr) -> Option<User> {
         let user = self.read_metadata().user(name).cloned();
-        let stored = user.as_ref().and_then(|user| user.password.as_ref());
-        let stored = stored.map(|hash| (passwords::algorithm(hash), &hash.salted[..]));
+        let stored = user.as_ref().and_then(|user| user.password.as_ref()).map(passwords::parts);
         // Checked also when there is no such user, so that time does not tell.
         let is_right = auth::check_login(stored, password);
         user.filter(|_| is_right && self.config().loopback_users.allows(name, peer))
     }
 
-    /// Hashes a new password of that user as the settings say. An empty password, which nobody can log in with, is none.
+    /// Hashes a new password of that user as the settings say, and caches the login with it. An empty password, which nobody can
+    /// log in with, is none.
     pub async fn hash_password(&self, user: &ShortStr, password: &[u8]) -> Option<PasswordHash> {
         if password.is_empty() {
             return None;
         }
         let algorithm = self.config().password_hashing;
-        let password = Bytes::copy_from_slice(password);
+        let owned = Bytes::copy_from_slice(password);
         let logins = self.services.logins();
         // SCRAM does not show the password, so it could not keep the default one to this machine.
         let loopback = &self.config().loopback_users;
-        let takes_scram = !loopback.has_password(&password) || loopback.names.contains(user);
+        let takes_scram = !loopback.has_password(password) || loopback.names.contains(user);
         let salted = if algorithm == Algorithm::Argon2id && self.config().has_scram && takes_scram {
             self.services.make_scram_secret().await;
             let salt = self.services.scram_salt(user);
-            logins.run(move || auth::hash_password_for_scram(&password, &salt)).await
+            logins.run(move || auth::hash_password_for_scram(&owned, &salt)).await
         } else {
-            logins.run(move || auth::hash_password(algorithm, &password)).await
+            logins.run(move || auth::hash_password(algorithm, &owned)).await
         };
-        Some(passwords::to_metadata(algorithm, salted.expect("hashing does not panic")))
+        let hash = passwords::to_metadata(algorithm, salted.expect("hashing does not panic"));
+        logins.password_set(user, password, &hash, Instant::now());
+        Some(hash)
     }
 }

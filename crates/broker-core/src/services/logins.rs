@@ -144,7 +144,7 @@ impl Asker {
 
 impl Attempt {
     fn stored(&self) -> Option<(Algorithm, &[u8])> {
-        self.stored.as_ref().map(|hash| (passwords::algorithm(hash), &hash.salted[..]))
+        self.stored.as_ref().map(passwords::parts)
     }
 
     fn fingerprint(&self) -> Fingerprint {
@@ -303,6 +303,12 @@ impl Logins {
                 clients.remove();
             }
         }
+    }
+
+    /// Caches the login with a password that has just been hashed. It matches nothing until the user has that hash.
+    pub(crate) fn password_set(&self, user: &ShortStr, password: &[u8], hash: &PasswordHash, now: Instant) {
+        let who = Fingerprint::shared(user.as_bytes(), password, Some(passwords::parts(hash)));
+        self.state.lock().cache.keep_until(who, now + LIFETIME);
     }
 
     /// Does something costly with a password on a thread that serves nobody. `None` when it has panicked.

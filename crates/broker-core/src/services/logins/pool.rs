@@ -1,20 +1,23 @@
-//! The threads on which passwords are hashed. Each hashing takes tens of milliseconds and 19 MiB, so there are few of
-//! them, and none serves clients. Waiting jobs take turns by [`Lane`], so that thousands of logins in one lane do not
-//! keep the others waiting.
+//! The threads on which passwords are hashed. Each hashing takes tens of milliseconds and 19 MiB, and no such thread serves
+//! clients. There is one for each processor, but half of them give way to other work. Waiting jobs take turns by [`Lane`], so
+//! that thousands of logins in one lane do not keep the others waiting.
 
 use std::{
     collections::{HashMap, VecDeque},
     net::IpAddr,
     sync::Arc,
-    thread::available_parallelism,
+    thread::{self, available_parallelism},
 };
 
 use parking_lot::Mutex;
 
 use crate::services::attempts::LoginProtocol;
 
-/// Most threads, on machines with many processors. Together they need 150 MiB.
-const THREADS_MAX: usize = 8;
+/// Most threads, on machines with many processors. Together they need 300 MiB.
+const THREADS_MAX: usize = 16;
+/// The nice value of a thread that gives way: it gets a tenth of a busy processor. With less, its login could time out.
+#[cfg(target_os = "linux")]
+const NICE: i32 = 10;
 /// One in so many turns of a lane goes to its newest job, so that a client need not wait for a whole burst before it.
 const NEWEST_EVERY: u64 = 4;
 
@@ -50,7 +53,21 @@ pub(super) struct Pool {
 #[derive(Default)]
 struct State {
     queue: Queue<Job>,
-    threads: usize,
+    threads: Threads,
+}
+
+/// A number of threads for each [`Priority`].
+#[derive(Clone, Copy, Debug, Default)]
+struct Threads {
+    normal: usize,
+    low: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Priority {
+    Normal,
+    /// Clients that are logged in hardly notice the thread.
+    Low,
 }
 
 /// Items that wait, each lane in its turn.
@@ -68,6 +85,7 @@ struct Backlog<T> {
 /// One thread at work.
 struct Thread {
     pool: Arc<Pool>,
+    priority: Priority,
     /// Whether it is one of [`State::threads`].
     is_counted: bool,
 }
@@ -80,18 +98,48 @@ impl Pool {
     pub(super) fn run(self: &Arc<Self>, lane: Lane, job: Job) {
         let mut state = self.state.lock();
         state.queue.push(lane, job);
-        if state.threads >= threads_max() {
-            return;
-        }
-        state.threads += 1;
+        let Some(priority) = state.threads.add(threads_max()) else { return };
         drop(state);
-        let thread = Thread { pool: Arc::clone(self), is_counted: true };
+        let thread = Thread { pool: Arc::clone(self), priority, is_counted: true };
         // The thread ends when nothing is left to do, and nobody waits for that.
-        drop(tokio::task::spawn_blocking(move || thread.work()));
+        drop(tokio::task::spawn_blocking(move || match priority {
+            Priority::Normal => thread.work(),
+            // The runtime's thread could not get its priority back.
+            Priority::Low => thread::scope(|scope| drop(scope.spawn(|| thread.work_at_low_priority()))),
+        }));
+    }
+}
+
+impl Threads {
+    /// Counts another thread, unless there are as many as `most`.
+    fn add(&mut self, most: Threads) -> Option<Priority> {
+        if self.normal < most.normal {
+            self.normal += 1;
+            Some(Priority::Normal)
+        } else if self.low < most.low {
+            self.low += 1;
+            Some(Priority::Low)
+        } else {
+            None
+        }
+    }
+
+    fn remove(&mut self, priority: Priority) {
+        match priority {
+            Priority::Normal => self.normal -= 1,
+            Priority::Low => self.low -= 1,
+        }
     }
 }
 
 impl Thread {
+    fn work_at_low_priority(self) {
+        // Anybody may raise the value.
+        #[cfg(target_os = "linux")]
+        rustix::process::nice(NICE).ok();
+        self.work();
+    }
+
     fn work(mut self) {
         let mut unused_turn = None;
         while let Some((lane, job)) = self.next(unused_turn) {
@@ -105,7 +153,7 @@ impl Thread {
         let job = state.queue.pop(unused_turn);
         if job.is_none() {
             // Under the same lock: whoever brings a job now starts another thread.
-            state.threads -= 1;
+            state.threads.remove(self.priority);
             self.is_counted = false;
         }
         job
@@ -116,15 +164,34 @@ impl Drop for Thread {
     /// After a panic the next job starts another thread.
     fn drop(&mut self) {
         if self.is_counted {
-            self.pool.state.lock().threads -= 1;
+            self.pool.state.lock().threads.remove(self.priority);
         }
     }
 }
 
-/// Half of the processors, so that clients which are logged in notice nothing.
-fn threads_max() -> usize {
+fn threads_max() -> Threads {
     let processors = available_parallelism().map_or(1, usize::from);
-    (processors / 2).clamp(1, THREADS_MAX)
+    share_out(processors, can_give_way(processors))
+}
+
+fn share_out(processors: usize, can_give_way: bool) -> Threads {
+    let all = processors.min(THREADS_MAX);
+    let normal = (all / 2).max(1);
+    Threads { normal, low: if can_give_way { all - normal } else { 0 } }
+}
+
+/// Only Linux has a nice value for each thread. It does not help where a CPU quota is less than the processors: the thread
+/// would find an idle one, and use up the quota of the whole node.
+fn can_give_way(processors: usize) -> bool {
+    cfg_select! {
+        target_os = "linux" => {
+            rustix::thread::sched_getaffinity(None).is_ok_and(|allowed| usize::try_from(allowed.count()) == Ok(processors))
+        }
+        _ => {
+            let _ = processors;
+            false
+        }
+    }
 }
 
 impl<T> Default for Queue<T> {
@@ -191,6 +258,17 @@ mod tests {
     }
 
     #[test]
+    fn all_processors_hash_and_half_of_them_give_way() {
+        let threads = |processors, can_give_way| {
+            let mut threads = Threads::default();
+            while threads.add(share_out(processors, can_give_way)).is_some() {}
+            [threads.normal, threads.low]
+        };
+        assert_eq!([1, 2, 3, 8, 64].map(|count| threads(count, true)), [[1, 0], [1, 1], [1, 2], [4, 4], [8, 8]]);
+        assert_eq!(threads(4, false), [2, 0]);
+    }
+
+    #[test]
     fn a_job_that_hashes_nothing_does_not_end_the_turn() {
         let pool = Arc::new(Pool::default());
         let order = Arc::new(Mutex::new(Vec::new()));
@@ -203,8 +281,8 @@ mod tests {
             };
             pool.state.lock().queue.push(lane(host, LoginProtocol::Mqtt), Box::new(job));
         }
-        pool.state.lock().threads = 1;
-        Thread { pool, is_counted: true }.work();
+        let priority = pool.state.lock().threads.add(threads_max()).unwrap();
+        Thread { pool, priority, is_counted: true }.work();
         assert_eq!(*order.lock(), [1, 1, 2, 1, 2]);
     }
 }

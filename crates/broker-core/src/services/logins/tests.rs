@@ -40,6 +40,18 @@ fn limited(logins: &Logins, attempt: &Attempt, now: Instant) -> (Verdict, Cost) 
 }
 
 #[test]
+fn the_first_login_with_a_new_password_needs_no_hashing() {
+    let (logins, now) = (Logins::default(), Instant::now());
+    let [stored, another] = [(); 2].map(|()| hash(Algorithm::Argon2id, "s3cret"));
+    let right = attempt("s3cret", Some(&stored));
+    logins.password_set(&right.user, b"s3cret", &stored, now);
+    for other in [attempt("wrong", Some(&stored)), attempt("s3cret", Some(&another)), attempt("s3cret", None)] {
+        assert_eq!(at_once(&logins, &other, now), None);
+    }
+    assert_eq!(at_once(&logins, &right, now), Some(Verdict::Right(right.fingerprint())));
+}
+
+#[test]
 fn those_who_come_at_the_same_moment_wait_for_one_hashing_and_those_who_come_back_for_none() {
     let (logins, now) = (Logins::default(), Instant::now());
     let stored = hash(Algorithm::Argon2id, "s3cret");

@@ -13,7 +13,7 @@ use crate::{
 /// The users in one import, whose hashing must end within the timeout of a request.
 const BATCH: usize = 50;
 
-/// Creates `count` users. Each node hashes a share of the passwords, which caches no login.
+/// Creates `count` users. Each node hashes a share of the passwords, and caches their logins.
 pub(super) fn create(spec: &ClusterSpec, count: u32) -> Result<()> {
     thread::scope(|scope| {
         let shares: Vec<_> = (1..=NODES).map(|node| scope.spawn(move || import_share(spec, node, count))).collect();
