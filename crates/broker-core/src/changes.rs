@@ -7,6 +7,7 @@ mod history;
 mod placement;
 mod propose;
 
+pub use self::placement::Placements;
 pub(crate) use self::{
     ended_queues::EndedQueues,
     exclusive_queues::delete_exclusive,

@@ -59,6 +59,7 @@ pub use broker::{
     NewQueue, NewSuperStream, Principal, Search, SearchCursor, Seen, Settlement,
     client_ids::{RetainedPage, hash_client_id},
 };
+pub use changes::Placements;
 pub use client::{Client, ClientEvent, Demand, Gate, ProtocolConnection, ProtocolLabel, TopicRight, UNREAD_MAX};
 pub use config::Config;
 pub use failure::{Failure, FailureKind};

@@ -86,6 +86,8 @@ pub(crate) struct Services {
     deduplicating: Arc<DeduplicatingQueues>,
     group_warnings: GroupWarnings,
     logins: Arc<Logins>,
+    /// Held while the secret for SCRAM's salts is made, so that a second one does not replace it.
+    making_scram_secret: tokio::sync::Mutex<()>,
     attempts: Attempts,
     pressure: pressure::Pressure,
     quotas: Arc<quotas::Quotas>,
@@ -122,6 +124,7 @@ impl Services {
             deduplicating: Arc::default(),
             group_warnings: GroupWarnings::default(),
             logins: Arc::default(),
+            making_scram_secret: tokio::sync::Mutex::default(),
             attempts: Attempts::default(),
             pressure: pressure::Pressure::default(),
             quotas: Arc::default(),

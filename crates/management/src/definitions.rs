@@ -3,6 +3,7 @@
 //! An export is read from the metadata machine. An import reads its document one item at a time and turns each into commands, in the order in which they depend
 //! on each other. An item that cannot be understood or is refused is reported, and does not stop the others.
 
+mod batch;
 mod bounds;
 mod document;
 mod export;

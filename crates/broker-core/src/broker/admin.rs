@@ -8,7 +8,7 @@ use types::{Blob, FieldTable, GroupId, QueueId, ShortStr};
 
 use super::Broker;
 use crate::{
-    changes::{Follow, place_queue, spread_queue},
+    changes::{Follow, Placements, place_queue, spread_queue},
     services::Turnover,
 };
 
@@ -149,12 +149,13 @@ impl Broker {
     }
 
     /// Does as [`Broker::declare_queue`], but prefers no node as the leader: the importer is not the queue's client.
+    /// Queues that are imported side by side share `others`.
     ///
     /// # Errors
     /// As there.
-    pub async fn import_queue(&self, new: NewQueue) -> Result<bool, AdminError> {
+    pub async fn import_queue(&self, new: NewQueue, others: &Placements) -> Result<bool, AdminError> {
         let mut declare = self.queue_declaration(new);
-        spread_queue(self.services.groups(), &self.read_metadata(), &mut declare);
+        spread_queue(self.services.groups(), &self.read_metadata(), others, &mut declare);
         self.create_queue(declare).await
     }
 

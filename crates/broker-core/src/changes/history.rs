@@ -51,8 +51,13 @@ impl Follow {
                     .any(|kind| c.kind == kind.as_str()) =>
             {
                 let machine = backend.metadata.read();
-                c.history =
-                    choose_group(&*backend.groups, &machine, LeaderLocator::ClientLocal, metadata::Replicas::USUAL);
+                c.history = choose_group(
+                    &*backend.groups,
+                    &machine,
+                    LeaderLocator::ClientLocal,
+                    metadata::Replicas::USUAL,
+                    &BTreeMap::new(),
+                );
                 Follow::Create { vhost: c.vhost.clone(), exchange: c.name.clone() }
             }
             Declare::Bind(c) => {

@@ -1,6 +1,9 @@
 //! Where a new queue is to live.
 
+use std::collections::BTreeMap;
+
 use metadata::{DeclareQueue, LeaderLocator, Machine, QueueSettings, QueueType, Replicas};
+use parking_lot::Mutex;
 use rand::RngExt;
 use replication::Groups;
 use types::GroupId;
@@ -12,6 +15,10 @@ const FILL_QUEUES: usize = 2000;
 /// Or until it has this rate. Unit: messages per second.
 const FILL_RATE: u64 = 2000;
 
+/// The groups that were chosen for queues which are declared side by side. The metadata does not count these queues yet.
+#[derive(Debug, Default)]
+pub struct Placements(Mutex<BTreeMap<GroupId, usize>>);
+
 /// Sets the replica count and the group of a queue that is to be replicated, by its arguments or its policy. While the cluster
 /// has no queue groups, the command keeps its group.
 pub(crate) fn place_queue(groups: &dyn Groups, machine: &Machine, default: Replicas, declare: &mut DeclareQueue) {
@@ -19,24 +26,45 @@ pub(crate) fn place_queue(groups: &dyn Groups, machine: &Machine, default: Repli
         let settings = machine.effective_declared_queue(declare);
         let replicas = settings.as_ref().and_then(QueueSettings::replicas).unwrap_or(default);
         declare.replicas = (replicas != Replicas::USUAL).then_some(replicas);
-        set_group(groups, machine, settings.map(|settings| settings.leader_locator).unwrap_or_default(), declare);
+        set_group(
+            groups,
+            machine,
+            settings.map(|settings| settings.leader_locator).unwrap_or_default(),
+            &BTreeMap::new(),
+            declare,
+        );
     }
 }
 
 /// Moves a queue that is about to be declared to any of the groups, if it is replicated.
-pub(crate) fn spread_queue(groups: &dyn Groups, machine: &Machine, declare: &mut DeclareQueue) {
+pub(crate) fn spread_queue(groups: &dyn Groups, machine: &Machine, others: &Placements, declare: &mut DeclareQueue) {
     if declare.group.local_node().is_none() {
-        set_group(groups, machine, LeaderLocator::Balanced, declare);
+        let mut coming = others.0.lock();
+        // While the metadata machine still adds groups of a size, it spreads the queues that propose none of them.
+        let cluster = machine.cluster();
+        let is_growing = |size: &mut Replicas| {
+            *size != Replicas::ONE && cluster.groups_of(*size).count() < cluster.nodes_up().count()
+        };
+        let left_open = declare.replicas.take_if(is_growing);
+        set_group(groups, machine, LeaderLocator::Balanced, &coming, declare);
+        declare.replicas = declare.replicas.or(left_open);
+        *coming.entry(declare.group).or_default() += 1;
     }
 }
 
 /// Without a group of the wanted size, the command gets a usual one, and the metadata machine adds one in its place.
-fn set_group(groups: &dyn Groups, machine: &Machine, locator: LeaderLocator, declare: &mut DeclareQueue) {
+fn set_group(
+    groups: &dyn Groups,
+    machine: &Machine,
+    locator: LeaderLocator,
+    coming: &BTreeMap<GroupId, usize>,
+    declare: &mut DeclareQueue,
+) {
     // Streams share no rounds, and the partitions of one are there to be worked on in parallel.
     let fills = locator == LeaderLocator::ClientLocal && !is_stream(declare);
     let choose = |size| {
         let filled = if fills { group_to_fill(groups, machine, size) } else { None };
-        filled.or_else(|| choose_group(groups, machine, locator, size))
+        filled.or_else(|| choose_group(groups, machine, locator, size, coming))
     };
     let mut sizes = declare.replicas.into_iter().chain([Replicas::USUAL]);
     declare.group = sizes.find_map(choose).unwrap_or(declare.group);
@@ -59,7 +87,7 @@ fn group_to_fill(groups: &dyn Groups, machine: &Machine, size: Replicas) -> Opti
 
 /// Chooses a group of that size: one that this node leads (`client-local`), or any (`balanced`). Of two that are drawn at
 /// random, the one with less load: that is nearly as even as the best of all, and many nodes that choose at once do
-/// not all choose the same.
+/// not all choose the same. `coming` counts queues that the metadata does not have yet.
 ///
 /// `None` when the cluster has no such group (yet).
 pub(super) fn choose_group(
@@ -67,6 +95,7 @@ pub(super) fn choose_group(
     machine: &Machine,
     locator: LeaderLocator,
     size: Replicas,
+    coming: &BTreeMap<GroupId, usize>,
 ) -> Option<GroupId> {
     let (mut candidates, cluster) = (groups.shards(), machine.cluster());
     candidates.retain(|group| cluster.size_of(*group) == size);
@@ -79,7 +108,8 @@ pub(super) fn choose_group(
         prefer(&mut candidates, |group| groups.is_leader(group));
     }
     let traffic = |group| usize::try_from(groups.message_rate(group)? / RATE_OF_A_QUEUE).ok();
-    less_loaded_of_two(&candidates, |group| machine.queue_count_in_group(group) + traffic(group).unwrap_or(0))
+    let queues = |group| machine.queue_count_in_group(group) + coming.get(&group).unwrap_or(&0);
+    less_loaded_of_two(&candidates, |group| queues(group) + traffic(group).unwrap_or(0))
 }
 
 fn first_with_room(

@@ -21,6 +21,10 @@ impl Services {
 
     /// Makes the secret unless there is one. Without a majority it is made with the next password.
     pub(crate) async fn make_scram_secret(&self) {
+        let Ok(_turn) = self.making_scram_secret.try_lock() else {
+            // One attempt serves all who wait: without a majority, each would take a timeout.
+            return drop(self.making_scram_secret.lock().await);
+        };
         if self.metadata().read().global_parameter(SCRAM_SECRET.as_bytes()).is_some() {
             return;
         }

@@ -30,6 +30,11 @@ impl<'a> Text<'a> {
         Ok(Text(bytes.trim_ascii()))
     }
 
+    /// Unit: bytes.
+    pub(super) fn size(self) -> usize {
+        self.0.len()
+    }
+
     pub(super) fn is_null(self) -> bool {
         self.0 == b"null"
     }

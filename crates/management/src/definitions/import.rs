@@ -70,6 +70,8 @@ pub(crate) struct Plan {
     pub(crate) refused: Vec<Refused>,
     /// In words: what has no effect here or is left out.
     pub(crate) warnings: Vec<String>,
+    /// The size of the item in the document. Unit: bytes.
+    pub(crate) text_bytes: usize,
     generated: Generated,
 }
 
@@ -228,6 +230,7 @@ impl<'a> Planner<'a> {
             }
             if let Some((at, text)) = self.items.as_mut()?.next() {
                 let what = format!("{key}[{at}]");
+                plan.text_bytes = text.size();
                 return Some(match text.is_object().then(|| text.parse()) {
                     Some(Ok(Value::Object(fields))) => read(&Item { what, fields: &fields, frame: &self.frame }, plan),
                     Some(Err(why)) => Err(Self::unreadable(plan, key, &what, &why)),

@@ -1,9 +1,10 @@
-//! Carries out an import, item by item.
+//! Carries out an import, and reports on each item.
 
 use std::mem;
 
 use auth::Credentials;
-use broker_core::{AdminError, Broker, NewQueue};
+use broker_core::{AdminError, Broker, NewQueue, Placements};
+use futures_util::future::join_all;
 use links::{Component, store::Definition};
 use metadata::{Change, Command, Machine, PutUser, Reply};
 use serde::Serialize;
@@ -11,7 +12,8 @@ use serde_json::Value;
 use types::ShortStr;
 
 use super::{
-    Planned, QueueDefinition, Step, document::Text, import::Planner, link_mode::LinkMode, read_text, withheld::Withheld,
+    Planned, QueueDefinition, Step, batch::Batch, document::Text, import::Planner, link_mode::LinkMode, read_text,
+    withheld::Withheld,
 };
 
 /// AMQP's reply code for something that does not exist.
@@ -20,6 +22,9 @@ const NOT_FOUND: u16 = 404;
 const REFUSED_SHOWN_MAX: usize = 20;
 /// Most refused items, and most warnings, that are kept of one document. Nobody reads more of them one by one.
 const KEPT_MAX: usize = 1000;
+
+const WITHHELD: &str =
+    "topic permissions that may narrow them are refused, misspelled or without a vhost: correct those first";
 
 const GUEST: &str = "guest";
 const GUEST_CREATED: &str = "user 'guest' did not exist and was created with the password, tags and permissions in the \
@@ -62,7 +67,7 @@ pub enum ImportError {
     /// imported.
     #[error("{0}")]
     Refused(String),
-    /// No majority answered at the item that the text names; the items before it are imported.
+    /// No majority answered at the item that the text names; the items before it are imported, and some after it may be.
     #[error("{0}")]
     Unavailable(String),
 }
@@ -152,7 +157,7 @@ pub async fn import_items(
     import_text(broker, read_text(text.as_bytes()).map_err(ImportError::Refused)?, vhost, LinkMode::default()).await
 }
 
-/// Imports the text of a document as [`import_items`] does. Only one item at a time is parsed.
+/// Imports the text of a document as [`import_items`] does. Only one batch of items at a time is parsed.
 pub(crate) async fn import_text(
     broker: &Broker,
     document: Text<'_>,
@@ -223,20 +228,25 @@ async fn run(
     let plans = Planner::new(document, vhost).map_err(|error| ImportError::Refused(error.to_string()))?;
     // What is wrong with the document is listed before what the cluster has refused.
     let (mut read, mut done) = (Imported::default(), Imported::default());
-    let mut notices: Vec<&str> = Vec::new();
+    let (mut batch, mut notices) = (Batch::default(), Vec::new());
     for plan in plans {
         read.note(plan.refused, plan.warnings);
         withheld.add(plan.withheld);
-        for step in plan.steps.into_iter().filter(|planned| pass.has(&planned.step)) {
-            if let Some(notice) = carry_out(broker, step, &mut mode, withheld, &mut done).await?
-                && !notices.contains(&notice)
-            {
-                notices.push(notice);
+        for planned in plan.steps.into_iter().filter(|planned| pass.has(&planned.step)) {
+            if !batch.admits(&planned) || is_withheld(&planned.step, withheld) {
+                carry_out(broker, batch.take(), &mut mode, withheld, (&mut done, &mut notices)).await?;
+            }
+            // The batch may have withheld it just now.
+            if is_withheld(&planned.step, withheld) {
+                done.note(vec![Refused { item: planned.what, reason: WITHHELD.to_owned() }], Vec::new());
+            } else {
+                batch.push(planned, plan.text_bytes);
             }
         }
         // Items that are refused or change nothing never wait, and there may be millions.
         tokio::task::coop::consume_budget().await;
     }
+    carry_out(broker, batch.take(), &mut mode, withheld, (&mut done, &mut notices)).await?;
     read.note(done.refused, done.warnings);
     // They come first, since an answer shows only the first few warnings.
     let others = mem::replace(&mut read.warnings, notices.into_iter().map(str::to_owned).collect());
@@ -250,32 +260,46 @@ async fn run(
     })
 }
 
-/// Carries out one step, and notes its outcome. Returns a notice if it made a change that is easily overlooked.
+fn is_withheld(step: &Step, withheld: &Withheld) -> bool {
+    matches!(step, Step::Change(command) if matches!(&**command, Command::SetPermissions(set) if withheld.has(set)))
+}
+
+/// Carries out the steps of a batch side by side, and notes their outcomes in order.
 async fn carry_out(
     broker: &Broker,
-    Planned { what, step }: Planned,
+    batch: Vec<Planned>,
     mode: &mut Mode,
+    withheld: &mut Withheld,
+    (imported, notices): (&mut Imported, &mut Vec<&'static str>),
+) -> Result<(), ImportError> {
+    let (items, steps): (Vec<_>, Vec<_>) =
+        batch.into_iter().map(|Planned { what, step }| ((what, Subject::of(&step)), step)).unzip();
+    let outcomes = match mode {
+        Mode::Preview(machine) => steps.into_iter().map(|step| Ok((try_on(machine, broker, step)?, None))).collect(),
+        Mode::Import(links) => {
+            let placements = Placements::default();
+            join_all(steps.into_iter().map(|step| apply(broker, step, *links, &placements))).await
+        }
+    };
+    for (item, outcome) in items.into_iter().zip(outcomes) {
+        let notice = note_outcome(broker, item, outcome, mode, withheld, imported)?;
+        notices.extend(notice.filter(|notice| !notices.contains(notice)));
+    }
+    Ok(())
+}
+
+/// Returns a notice if the step made a change that is easily overlooked.
+fn note_outcome(
+    broker: &Broker,
+    (what, subject): (String, Subject),
+    outcome: Result<(Reply, Option<String>), AdminError>,
+    mode: &Mode,
     withheld: &mut Withheld,
     imported: &mut Imported,
 ) -> Result<Option<&'static str>, ImportError> {
-    if matches!(&step, Step::Change(command) if matches!(&**command, Command::SetPermissions(set) if withheld.has(set)))
-    {
-        let reason =
-            "topic permissions that may narrow them are refused, misspelled or without a vhost: correct those first"
-                .to_owned();
-        imported.note(vec![Refused { item: what, reason }], Vec::new());
-        return Ok(None);
-    }
-    let subject = Subject::of(&step);
-    let done = match mode {
-        Mode::Preview(machine) => try_on(machine, broker, step),
-        Mode::Import(links) => apply(broker, step, *links).await.map(|(reply, why)| {
+    match (outcome, subject) {
+        (Ok((reply, why)), subject) => {
             imported.note(Vec::new(), why.iter().map(|why| format!("{what}: it is not started: {why}")).collect());
-            reply
-        }),
-    };
-    match (done, subject) {
-        (Ok(reply), subject) => {
             imported.items += 1;
             match (reply, subject) {
                 (Reply::Done(Change::Created), Subject::Vhost(name)) => imported.new_vhosts.push(name),
@@ -301,7 +325,12 @@ async fn carry_out(
 }
 
 /// Returns the reply to a step, and for a link the reason why it could not be started.
-async fn apply(broker: &Broker, step: Step, links: LinkMode) -> Result<(Reply, Option<String>), AdminError> {
+async fn apply(
+    broker: &Broker,
+    step: Step,
+    links: LinkMode,
+    placements: &Placements,
+) -> Result<(Reply, Option<String>), AdminError> {
     let reply = match step {
         Step::Change(command) => {
             if let Command::PutParameter(put) = &*command
@@ -316,7 +345,9 @@ async fn apply(broker: &Broker, step: Step, links: LinkMode) -> Result<(Reply, O
             let password = broker.hash_password(&user, &password).await;
             broker.change(Command::PutUser(PutUser { user, password, tags })).await?
         }
-        Step::Queue(queue) => broker.import_queue(new_queue(queue)).await.map(|_| Reply::Done(Change::Updated))?,
+        Step::Queue(queue) => {
+            broker.import_queue(new_queue(queue), placements).await.map(|_| Reply::Done(Change::Updated))?
+        }
     };
     Ok((reply, None))
 }
