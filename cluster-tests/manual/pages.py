@@ -82,6 +82,9 @@ NOTE_PROMOTION = (
     r""" -d "{\"value\": \"$(quorate ctl backup rounds rounds | tail -1 | cut -f2)\"}" """
 )
 ADD_ORDERS = PUT + """/exchanges/%2F/orders -d '{"type": "topic"}'"""
+ADD_LATER = (
+    PUT + """/exchanges/%2F/later -d '{"type": "x-delayed-message", "arguments": {"x-delayed-type": "direct"}}'"""
+)
 
 # The pages that run. Each step runs once, before the first block that contains its text.
 PAGES: dict[str, dict[str, Step]] = {
@@ -98,7 +101,7 @@ PAGES: dict[str, dict[str, Step]] = {
         "queues move greetings": shell(ADD_GREETINGS),
         "forget node3": lose_node3,
     },
-    "how-to/delay-and-retry.md": {},
+    "how-to/delay-and-retry.md": {"search later": shell(ADD_LATER)},
     "how-to/deploy.md": {},
     "how-to/go-to-production.md": {},
     "how-to/keep-a-standby.md": {

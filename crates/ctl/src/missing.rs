@@ -18,8 +18,8 @@ pub(crate) fn explain(client: &Client, path: &str) -> String {
         (Some(vhost), _, Some(name)) if is_no_stream(&vhost, &name) => {
             format!("there is no stream '{name}' in virtual host '{vhost}'")
         }
-        // The queue exists, so it is the route that does not.
-        _ if queue_of(path).is_some_and(|queue| client.get(&queue).is_ok()) => unknown_route(path),
+        // The queue or exchange exists, so it is the route that does not.
+        _ if subject_of(path).is_some_and(|subject| client.get(&subject).is_ok()) => unknown_route(path),
         _ => thing,
     }
 }
@@ -33,10 +33,11 @@ pub(crate) fn among(client: &Client, error: Error, paths: &[String]) -> Error {
     }
 }
 
-/// Returns the path of the queue that one of Quorate's own routes is about.
-fn queue_of(path: &str) -> Option<String> {
-    let mut parts = path.strip_prefix("quorate/queues/")?.split(['/', '?']);
-    Some(format!("queues/{}/{}", parts.next()?, parts.next()?))
+/// Returns the path of the queue or exchange that one of Quorate's own routes is about.
+fn subject_of(path: &str) -> Option<String> {
+    let mut parts = path.strip_prefix("quorate/")?.split(['/', '?']);
+    let kind = parts.next().filter(|kind| ["queues", "exchanges"].contains(kind))?;
+    Some(format!("{kind}/{}/{}", parts.next()?, parts.next()?))
 }
 
 fn unknown_route(path: &str) -> String {
@@ -99,7 +100,9 @@ impl Missing {
             }
             ["quorate", "links", component, vhost, name, _] => inside(vhost, format!("{component} '{name}'")),
             ["shovels", "vhost", vhost, name, ..] => inside(vhost, format!("shovel '{name}'")),
-            ["exchanges", vhost, name, ..] => inside(vhost, format!("exchange '{name}'")),
+            ["exchanges", vhost, name, ..] | ["quorate", "exchanges", vhost, name, ..] => {
+                inside(vhost, format!("exchange '{name}'"))
+            }
             ["policies", vhost, name] => inside(vhost, format!("policy '{name}'")),
             ["operator-policies", vhost, name] => inside(vhost, format!("operator policy '{name}'")),
             ["parameters", component, vhost, name] => {
@@ -166,6 +169,7 @@ mod tests {
             ("consumers/v", "there is no virtual host 'v'"),
             ("quorate/streams/v/s/offsets/a", "stream 's' in virtual host 'v' has no entry 'a'"),
             ("exchanges/v/x", "there is no exchange 'x' in virtual host 'v'"),
+            ("quorate/exchanges/v/x/messages/search", "there is no exchange 'x' in virtual host 'v'"),
             ("users/u/permissions", "there is no user 'u'"),
             ("vhost-limits/v/max-queues", "there is no virtual host 'v'"),
             ("permissions/v/u", "user 'u' has no permissions in virtual host 'v'"),
