@@ -48,6 +48,7 @@ use crate::{
     cargo,
     cluster::{Cluster, ClusterSpec, NODES},
     image, paths,
+    pgo::PgoArgs,
     rabbitmq::RabbitMq,
 };
 
@@ -182,7 +183,9 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
     let binary = match &args.binary {
         Some(binary) => std::path::absolute(binary)?,
-        None if args.dist || args.no_pgo || args.write => image::static_binary(&root, env::consts::ARCH, !args.no_pgo)?,
+        None if args.dist || args.no_pgo || args.write => {
+            image::static_binary(&root, env::consts::ARCH, PgoArgs { no_pgo: args.no_pgo }.optimisation())?
+        }
         None => cargo::build_broker(&root)?,
     };
     if args.mqtt {

@@ -48,7 +48,7 @@ pub fn command(root: &Path, args: &[&str]) -> Result<Command> {
         }
     }
     // What users get is built from the sources that Cargo.lock names.
-    let is_shipped = args.windows(2).any(|pair| pair == ["--profile", "dist"]);
+    let is_shipped = args.windows(2).any(|pair| matches!(pair, ["--profile", "dist" | "dist-test"]));
     if is_shipped {
         rocksdb::link_compiled(root, &mut command, env::consts::ARCH)?;
     } else {

@@ -32,7 +32,7 @@ pub fn run(args: &ChartArgs) -> Result<()> {
     let root = paths::root()?;
     if args.kubelet {
         cargo::build(&root, &[TESTS])?;
-        return on_kubelet(&root, &image::static_binary(&root, env::consts::ARCH, true)?);
+        return on_kubelet(&root, &image::static_binary(&root, env::consts::ARCH, image::Optimisation::Guided)?);
     }
     cargo::build(&root, &[cargo::BROKER, TESTS])?;
     if args.control_plane {

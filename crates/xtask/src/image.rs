@@ -32,6 +32,17 @@ pub(crate) const BUSYBOX: &str = "busybox-static";
 /// The tests that run the images.
 const TESTS: &str = "cluster-tests/containers";
 
+/// How much a static broker is optimised.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Optimisation {
+    /// For the release gate.
+    Light,
+    /// With link-time optimisation.
+    Full,
+    /// Also with a profile of its own training.
+    Guided,
+}
+
 /// What to make.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ImageArgs {
@@ -63,7 +74,7 @@ pub fn run(args: &ImageArgs) -> Result<()> {
     let folder = args.to.clone().unwrap_or_else(|| root.join("target/image"));
     ensure!(!args.compat || args.arch == env::consts::ARCH, "--compat needs a machine with the image's processor");
     let busybox = args.compat.then(|| install::unpack(BUSYBOX, &[])).transpose()?;
-    let binary = static_binary(&root, &args.arch, args.pgo.is_wanted())?;
+    let binary = static_binary(&root, &args.arch, args.pgo.optimisation())?;
     if args.is_trial {
         return try_out(&root, &binary);
     }
@@ -114,16 +125,20 @@ pub fn busybox_in(package: &Path) -> Result<PathBuf> {
 }
 
 /// Builds the broker for a processor as a program that needs no library of the system it runs on; returns the path of a
-/// copy without symbols. They are beside it in `quorate.debug`. `has_pgo` asks for profile-guided optimisation.
+/// copy without symbols. They are beside it in `quorate.debug`.
 ///
 /// # Errors
 /// When the build or the training fails, or this machine cannot build for that processor.
-pub fn static_binary(root: &Path, arch: &str, has_pgo: bool) -> Result<PathBuf> {
-    if has_pgo { pgo::build(root, arch, |flag| build_static(root, arch, flag)) } else { build_static(root, arch, None) }
+pub fn static_binary(root: &Path, arch: &str, optimisation: Optimisation) -> Result<PathBuf> {
+    match optimisation {
+        Optimisation::Light => build_static(root, arch, "dist-test", None),
+        Optimisation::Full => build_static(root, arch, "dist", None),
+        Optimisation::Guided => pgo::build(root, arch, |flag| build_static(root, arch, "dist", flag)),
+    }
 }
 
-/// Does the build of [`static_binary`] once, with one more flag for all crates of the broker.
-fn build_static(root: &Path, arch: &str, flag: Option<&Rustflag>) -> Result<PathBuf> {
+/// Does the build of [`static_binary`] once in a profile of cargo, with one more flag for all crates of the broker.
+fn build_static(root: &Path, arch: &str, profile: &str, flag: Option<&Rustflag>) -> Result<PathBuf> {
     let is_foreign = arch != env::consts::ARCH;
     if is_foreign {
         install_compilers(arch)?;
@@ -136,7 +151,7 @@ fn build_static(root: &Path, arch: &str, flag: Option<&Rustflag>) -> Result<Path
     fs::set_permissions(&linker, fs::Permissions::from_mode(0o755)).context("cannot make the linker executable")?;
     let linker = format!("linker={}", linker.display());
     let triple = format!("{arch}-unknown-linux-gnu");
-    let mut args = vec!["rustc", "--profile", "dist", "--locked", "--package", cargo::BROKER, "--bin", cargo::BROKER];
+    let mut args = vec!["rustc", "--profile", profile, "--locked", "--package", cargo::BROKER, "--bin", cargo::BROKER];
     // With a named target, cargo keeps the flag away from build scripts and macros.
     let names_target = is_foreign || flag.is_some();
     if names_target {
@@ -158,7 +173,7 @@ fn build_static(root: &Path, arch: &str, flag: Option<&Rustflag>) -> Result<Path
     shell::run(&mut build)?;
     // Cargo has put it where the next build puts one that is not static.
     let (built, binary) = (folder.join("built"), folder.join(cargo::BROKER));
-    let made = paths::target()?.join(if names_target { &triple } else { "" }).join("dist").join(cargo::BROKER);
+    let made = paths::target()?.join(if names_target { &triple } else { "" }).join(profile).join(cargo::BROKER);
     fs::copy(&made, &built).with_context(|| format!("cannot copy {}", made.display()))?;
     if !is_static(&built)? {
         bail!("another build has replaced the static binary; try again");

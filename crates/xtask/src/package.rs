@@ -5,7 +5,13 @@ use std::{env, fs, path::PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::{cargo, image, paths, pgo::PgoArgs, shell, tools};
+use crate::{
+    cargo,
+    image::{self, Optimisation},
+    paths,
+    pgo::PgoArgs,
+    shell, tools,
+};
 
 /// What to make.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -23,22 +29,20 @@ pub struct PackageArgs {
     to: Option<PathBuf>,
 }
 
-impl PackageArgs {
-    /// Returns the defaults, but without profile-guided optimisation.
-    pub(crate) fn without_pgo() -> Self {
-        PackageArgs { pgo: PgoArgs { no_pgo: true }, ..PackageArgs::default() }
-    }
-}
-
 /// Builds the static binary and makes the packages of it.
 ///
 /// # Errors
 /// When a build fails, or the folder cannot be written to.
 pub fn run(args: &PackageArgs) -> Result<()> {
+    make(args, args.pgo.optimisation())
+}
+
+/// Does as [`run`], with this much optimisation.
+pub(crate) fn make(args: &PackageArgs, optimisation: Optimisation) -> Result<()> {
     let root = paths::root()?;
     let folder = args.to.clone().unwrap_or_else(|| root.join("target/package"));
     let cargo_deb = tools::DEB.program(&root)?;
-    let binary = image::static_binary(&root, env::consts::ARCH, args.pgo.is_wanted())?;
+    let binary = image::static_binary(&root, env::consts::ARCH, optimisation)?;
     let what = if args.is_trial { "try" } else { "package" };
     let mut command = image::packaging(&root, what, &binary, &folder)?;
     command.args(["--arch", env::consts::ARCH, "--cargo-deb"]).arg(cargo_deb);

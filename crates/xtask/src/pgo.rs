@@ -16,7 +16,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 pub(crate) use self::rustflag::Rustflag;
-use crate::{bench, shell};
+use crate::{bench, image::Optimisation, shell};
 
 /// The flags of the tasks that build the broker that users get.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
@@ -27,9 +27,9 @@ pub(crate) struct PgoArgs {
 }
 
 impl PgoArgs {
-    /// Returns whether the build is optimised with a profile.
-    pub(crate) fn is_wanted(self) -> bool {
-        !self.no_pgo
+    /// Returns how much the build is optimised.
+    pub(crate) fn optimisation(self) -> Optimisation {
+        if self.no_pgo { Optimisation::Full } else { Optimisation::Guided }
     }
 }
 

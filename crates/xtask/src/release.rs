@@ -14,7 +14,13 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use self::busybox::BusyBox;
-use crate::{cargo, conformance, git, image, paths, pgo::PgoArgs, python, shell, shipped, tools};
+use crate::{
+    cargo, conformance, git,
+    image::{self, Optimisation},
+    paths,
+    pgo::PgoArgs,
+    python, shell, shipped, tools,
+};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Makes the wheel and the source archive of the Python package.
@@ -44,8 +50,8 @@ pub fn run(args: &ReleaseArgs) -> Result<()> {
     let changed = git::changed_paths(&root, "HEAD")?;
     ensure!(changed.is_empty(), "a release is made from a commit; these files differ from it: {}", changed.join(", "));
     let folder = root.join("target/publish");
-    let binary = write(&root, &folder, args.pgo.is_wanted())?;
-    // The release gate has tested a build without a profile.
+    let binary = write(&root, &folder, args.pgo.optimisation())?;
+    // The release gate has tested a build with less optimisation.
     cargo::build(&root, &[conformance::PROGRAM])?;
     conformance::of_shipped(&root, &binary)
         .context("the broker of this release fails tests; publish none of its files")?;
@@ -53,13 +59,13 @@ pub fn run(args: &ReleaseArgs) -> Result<()> {
     Ok(())
 }
 
-/// Makes the files of a release from the checkout as it is, without a profile, and checks that they are complete.
+/// Makes the files of a release from the checkout as it is, with little optimisation, and checks that they are complete.
 ///
 /// # Errors
 /// When a file cannot be made or is missing.
 pub fn check(root: &Path) -> Result<()> {
     let folder = root.join("target/publish-test");
-    write(root, &folder, false)?;
+    write(root, &folder, Optimisation::Light)?;
     let verified = shell::capture(Command::new("sha256sum").args(["--check", CHECKSUMS]).current_dir(&folder))?;
     for start in [
         format!("quorate-{VERSION}-{ARCH}.tar.zst:"),
@@ -82,7 +88,7 @@ pub fn check(root: &Path) -> Result<()> {
 }
 
 /// Replaces `folder`, and returns the path of the broker. The build comes last, so that a missing tool does not waste it.
-fn write(root: &Path, folder: &Path, has_pgo: bool) -> Result<PathBuf> {
+fn write(root: &Path, folder: &Path, optimisation: Optimisation) -> Result<PathBuf> {
     make_empty(folder)?;
     let busybox = BusyBox::find()?;
     busybox.write_source(folder)?;
@@ -97,7 +103,7 @@ fn write(root: &Path, folder: &Path, has_pgo: bool) -> Result<PathBuf> {
     shell::quiet(build.args(["-m", "build", "--outdir"]).arg(folder).arg(root.join("clients/python")))?;
 
     let cargo_deb = tools::DEB.program(root)?;
-    let binary = image::static_binary(root, ARCH, has_pgo)?;
+    let binary = image::static_binary(root, ARCH, optimisation)?;
     shipped::check_version(&binary)?;
     shell::run(
         image::packaging(root, "package", &binary, folder)?.args(["--arch", ARCH, "--cargo-deb"]).arg(cargo_deb),

@@ -12,7 +12,9 @@ use cargo_metadata::MetadataCommand;
 use crate::{
     cargo,
     cluster::{Cluster, ClusterSpec},
-    git, install, package, paths, rocksdb, shell,
+    git,
+    image::Optimisation,
+    install, package, paths, rocksdb, shell,
 };
 
 /// Builds the packages, and runs a cluster from the `.deb` and from the archive.
@@ -23,7 +25,7 @@ pub(crate) fn check_packages(root: &Path) -> Result<()> {
             fs::remove_dir_all(folder).with_context(|| format!("cannot remove {}", folder.display()))?;
         }
     }
-    package::run(&package::PackageArgs::without_pgo())?;
+    package::make(&package::PackageArgs::default(), Optimisation::Light)?;
     let archive = folder.join("archive");
     fs::create_dir_all(&archive).with_context(|| format!("cannot make {}", archive.display()))?;
 
@@ -38,7 +40,7 @@ pub(crate) fn check_packages(root: &Path) -> Result<()> {
 }
 
 /// Installs the checkout's last commit with `cargo install --git`, and runs a cluster from it. The build is
-/// unoptimised, since the packages test the optimised one.
+/// unoptimised, since `cargo xtask release` tests the optimised one.
 pub(crate) fn check_cargo_install(root: &Path) -> Result<()> {
     let folder = folder()?;
     fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;

@@ -93,12 +93,14 @@ pub(super) fn rocksdb_from_source() -> Step {
     Step::new(ROCKSDB_SOURCE, Kind::Build, |root| rocksdb::compile(root, env::consts::ARCH)).after(&[ROCKSDB])
 }
 
-/// The static broker has no profile here. `cargo xtask release` trains one, and tests that binary too.
+/// The static broker is only lightly optimised here. `cargo xtask release` tests the binary that users get.
 fn shipped_builds() -> [Step; 3] {
     [
         rocksdb_from_source(),
-        Step::new(STATIC_BROKER, Kind::Build, |root| image::static_binary(root, env::consts::ARCH, false).map(drop))
-            .after(&[ROCKSDB_SOURCE, "format", "tidy"]),
+        Step::new(STATIC_BROKER, Kind::Build, |root| {
+            image::static_binary(root, env::consts::ARCH, image::Optimisation::Light).map(drop)
+        })
+        .after(&[ROCKSDB_SOURCE, "format", "tidy"]),
         Step::new(PACKAGES, Kind::Build, shipped::check_packages).after(&[STATIC_BROKER, TESTS]),
     ]
 }
