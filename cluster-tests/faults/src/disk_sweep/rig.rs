@@ -232,13 +232,26 @@ impl Rig {
     }
 
     /// Waits until the tables of bodies are merged, so that no compaction replaces a file that a cell has chosen.
-    fn wait_for_compaction(&self) -> Result<()> {
-        self.world.all().into_iter().try_for_each(|node| {
-            eventually(|| {
-                let tables = self.files(node)?.of(Kind::Table(Family::Bodies)).len();
-                ensure!(tables == 1, "node{node} has {tables} tables of bodies");
-                Ok(())
-            })
+    fn wait_for_compaction(&mut self) -> Result<()> {
+        for node in self.world.all() {
+            if self.wait_for_one_table(node).is_err() {
+                // Two new tables start a compaction. After an odd number of flushes, the last one waits for the next.
+                self.stock.publish(self.world.amqp(1), 1)?;
+                self.wait_until_level()?;
+                self.world.kill(&[node])?;
+                self.world.restart(&[node])?;
+                self.wait_until_level()?;
+                self.wait_for_one_table(node)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn wait_for_one_table(&self, node: usize) -> Result<()> {
+        eventually(|| {
+            let tables = self.files(node)?.of(Kind::Table(Family::Bodies)).len();
+            ensure!(tables == 1, "node{node} has {tables} tables of bodies");
+            Ok(())
         })
     }
 
@@ -266,12 +279,24 @@ impl Rig {
 pub(super) fn scrub(world: &World, node: usize) -> Result<api::disks::Disks> {
     let api = world.api(node);
     api.start_scrub(node)?;
-    // A request that fails ends the wait: the node restarts, or has ended.
-    eventually(|| match api.disks() {
-        Ok(disks) => {
-            ensure!(disks.of(node)?.is_scrubbed(), "the scrub of node{node} does not end: {disks:?}");
-            Ok(Ok(disks))
+    let mut repaired = 0;
+    loop {
+        // A request that fails ends the wait: the node restarts, or has ended.
+        let disks = eventually(|| match api.disks() {
+            Ok(disks) => {
+                // On a full disk, a node repairs one entry a second. So the time begins anew with each.
+                let report = disks.of(node)?;
+                ensure!(
+                    report.is_scrubbed() || report.repaired > repaired,
+                    "the scrub of node{node} does not end: {disks:?}"
+                );
+                Ok(Ok(disks))
+            }
+            Err(error) => Ok(Err(error)),
+        })??;
+        if disks.of(node)?.is_scrubbed() {
+            return Ok(disks);
         }
-        Err(error) => Ok(Err(error)),
-    })?
+        repaired = disks.of(node)?.repaired;
+    }
 }
