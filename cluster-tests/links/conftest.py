@@ -14,6 +14,19 @@ RABBITMQ = os.environ.get("RABBITMQ_HTTP")
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
 
+def pytest_addoption(parser):
+    parser.addoption("--sample", action="store_true", help="run each test only with its first parameters")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    if config.getoption("sample"):
+        first = {}
+        for item in items:
+            first.setdefault((item.path, item.originalname), item)
+        items[:] = first.values()
+
+
 @pytest.fixture(scope="session")
 def new_cluster(tmp_path_factory):
     @contextlib.contextmanager

@@ -53,6 +53,9 @@ struct Args {
     /// the serial tests of oslo.messaging with one of their three settings
     #[arg(long)]
     quick: bool,
+    /// Of `links`, run only the slow tests, each with its first parameters, and without RabbitMQ as the other end
+    #[arg(long, conflicts_with = "quick")]
+    sample: bool,
     /// Fail if a test is skipped for lack of a tool
     #[arg(long)]
     strict: bool,
@@ -231,7 +234,7 @@ impl Target<'_> {
             (Part::Tools, Some(broker)) => tools::run(root, broker, uris, &https[0], report)?,
             (Part::Secure, Some(broker)) => secure::run(root, broker, report)?,
             (Part::Senders, Some(broker)) => senders::run(root, broker, report)?,
-            (Part::Links, Some(broker)) => links::run(root, broker, report)?,
+            (Part::Links, Some(broker)) => links::run(root, broker, args.sample, report)?,
             (Part::Mqtt, Some(broker)) => protocols::MQTT.run(root, broker, report)?,
             (Part::Stomp, Some(broker)) => protocols::STOMP.run(root, broker, report)?,
             (Part::Zeromq, Some(broker)) => protocols::ZEROMQ.run(root, broker, report)?,

@@ -16,6 +16,11 @@ pub(crate) fn run(root: &Path, broker: &Path, part: &str, is_quick: bool) -> Res
     shell::run(command(root, broker, part)?.args(is_quick.then_some("--quick")))
 }
 
+/// Runs each slow test of `links` once.
+pub(crate) fn sample_of_links(root: &Path, broker: &Path) -> Result<()> {
+    shell::run(command(root, broker, "links")?.arg("--sample"))
+}
+
 /// Runs the parts that a binary for users must pass, without a skip.
 pub(crate) fn of_shipped(root: &Path, broker: &Path) -> Result<()> {
     shell::run(command(root, broker, &format!("{},power-loss", FIRST_LEVEL.join(",")))?.arg("--strict"))

@@ -11,19 +11,14 @@ pub(super) const FILE: &str = "cluster-tests/costs.tsv";
 /// Two cores that are 90 % busy need 150 minutes for this.
 const GATE_CPU_MINUTES_MAX: u64 = 270;
 /// The steps of the gate whose cost is not recorded, and so is missing from its budget. Every other step needs a row.
-const UNMEASURED: [&str; 13] = [
+const UNMEASURED: [&str; 8] = [
     "OpenStack",
     "chart: kubelet",
     "chart: slow pods",
     "conformance of the package",
-    "conformance: links (all)",
-    "faults: disk sweep",
-    "faults: slow scenarios 1/4",
-    "faults: slow scenarios 2/4",
-    "faults: slow scenarios 3/4",
-    "faults: slow scenarios 4/4",
+    "conformance: links",
+    "conformance: slow links",
     "faults: time bounds",
-    "manual: shell blocks",
     "queue index at full size",
 ];
 const HEADER: &str = "# CPU seconds, seconds, step. `cargo xtask test --record-costs` writes this; docs/dev/TESTING.md has the method.\n";

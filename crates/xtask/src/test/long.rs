@@ -20,7 +20,7 @@ use super::{
     step::{Kind, Step, select},
 };
 use crate::{
-    chart, faults, fuzz, git, paths,
+    cargo, chart, conformance, faults, fuzz, git, paths,
     released::{self, Build},
     shared_target, shell, shipped, sim, soak, verify,
 };
@@ -154,6 +154,10 @@ fn turns() -> Vec<Turn> {
             12,
         ),
         (on_broker("whole repair sweep", 1, |root| faults::sweep_repairs(root, false)), 20),
+        (
+            on_broker("all of links", 1, |root| conformance::run(root, &cargo::binary(cargo::BROKER)?, "links", false)),
+            45,
+        ),
         (Step::new("timed pods", Kind::Timed, pods).after(&[BROKER, LAST_RELEASE]), 15),
         (
             Step::new(&format!("{SEEDED}: libFuzzer"), Kind::Computes, |_| fuzz::run(&fuzz::FuzzArgs::default()))

@@ -149,7 +149,7 @@ fn conformance_parts(is_full: bool) -> Vec<Step> {
         part("secure").holding(STOCK_CLIENTS).reading(&[ROUTES]),
         with_slow("suites", 1).holding(STOCK_CLIENTS),
         with_slow("senders", 1).holding(PYTHON_CLIENT).reading(&[OPENSTACK]),
-        with_slow("links", 3).reading(&[OPENSTACK, ROUTES]),
+        part("links").reading(&[OPENSTACK, ROUTES]),
         with_slow("mqtt", 1),
         with_slow("stomp", 1),
         with_slow("zeromq", 1),
@@ -187,13 +187,17 @@ fn with_nodes(is_full: bool) -> Vec<Step> {
 fn slow_tests() -> Vec<Step> {
     let scenarios = (1..=FAULT_SHARDS).map(|number| {
         let shard = format!("{number}/{FAULT_SHARDS}");
-        on_broker(&format!("faults: slow scenarios {shard}"), 1, move |root| {
+        on_broker(&format!("faults: slow scenarios {shard}"), 2, move |root| {
             with_release(root, |old| faults::slow_scenarios(root, old, &shard))
         })
         .after(&[LAST_RELEASE])
     });
     let mut steps: Vec<Step> = scenarios.collect();
     steps.extend([
+        on_broker("conformance: slow links", 2, |root| {
+            conformance::sample_of_links(root, &cargo::binary(cargo::BROKER)?)
+        })
+        .reading(&[OPENSTACK]),
         on_broker("faults: disk sweep", 3, |root| faults::sweep_disks(root, faults::TEST_SEED)),
         Step::new("faults: time bounds", Kind::Timed, faults::time_bounds).after(&[BROKER]),
         on_broker("chart: slow pods", 1, |root| {
