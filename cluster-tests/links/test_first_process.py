@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from brokers import BINARY, Cluster
+from brokers import BINARY, ENVIRONMENT, Cluster
 from harness import HOST, TIMEOUT_S, until
 
 UNSHARE = shutil.which("unshare")
@@ -23,7 +23,7 @@ def first_process(folder, *words, **variables):
     """Runs a command in a PID namespace. Gives a function that sends it a signal, and returns its exit code."""
     with (folder / "output").open("w") as log:
         command = [UNSHARE, "--pid", "--kill-child", BINARY, *words]
-        parent = subprocess.Popen(command, cwd=folder, env=variables, stdout=log, stderr=log)
+        parent = subprocess.Popen(command, cwd=folder, env=ENVIRONMENT | variables, stdout=log, stderr=log)
 
     def stop(number):
         os.kill(int(Path(f"/proc/{parent.pid}/task/{parent.pid}/children").read_text()), number)
