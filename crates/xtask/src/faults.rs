@@ -72,6 +72,8 @@ const DISK_SWEEP: &str = "S18-sweep";
 const ISOLATION: [&str; 2] = ["S38", "S39"];
 /// It needs most of the memory.
 const LARGE_MOVE: &str = "S35-backlog";
+/// Its bursts end in time only on a machine that does nothing else, so it runs in `cargo xtask long`.
+const WIDE_FAN_OUT: &str = "S32-wide";
 /// A scenario for each promised bound: a follower's fault, a kill, a silent leader, a stalled disk, a handover and a move.
 const BOUNDS: [&str; 6] = ["S15", "S8-leader", "S2-leader", "S12", "S21", LARGE_MOVE];
 
@@ -101,7 +103,7 @@ pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
 
 /// Runs a part of the scenarios that no other step of the gate has.
 pub(crate) fn slow_scenarios(root: &Path, old_binary: PathBuf, shard: &str) -> Result<()> {
-    let except = [names(&[UPGRADE, DISK_SWEEP, LARGE_MOVE]), names(&ISOLATION)].concat();
+    let except = [names(&[UPGRADE, DISK_SWEEP, LARGE_MOVE, WIDE_FAN_OUT]), names(&ISOLATION)].concat();
     let (old_binary, shard) = (Some(old_binary), Some(shard.to_owned()));
     start(root, &FaultsArgs { slow: true, except, old_binary, shard, seconds: GATE_SECONDS, ..untimed() })
 }

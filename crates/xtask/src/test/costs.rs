@@ -11,12 +11,11 @@ pub(super) const FILE: &str = "cluster-tests/costs.tsv";
 /// Two cores that are 90 % busy need 150 minutes for this.
 const GATE_CPU_MINUTES_MAX: u64 = 270;
 /// The steps of the gate whose cost is not recorded, and so is missing from its budget. Every other step needs a row.
-const UNMEASURED: [&str; 8] = [
+const UNMEASURED: [&str; 7] = [
     "OpenStack",
     "chart: kubelet",
     "chart: slow pods",
     "conformance of the package",
-    "conformance: links",
     "conformance: slow links",
     "faults: time bounds",
     "queue index at full size",
