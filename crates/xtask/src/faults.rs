@@ -72,7 +72,7 @@ const DISK_SWEEP: &str = "S18-sweep";
 const ISOLATION: [&str; 2] = ["S38", "S39"];
 /// It needs most of the memory.
 const LARGE_MOVE: &str = "S35-backlog";
-/// Its bursts end in time only on a machine that does nothing else, so it runs in `cargo xtask long`.
+/// Its bursts end in time only on a machine that does nothing else, so it runs with the time bounds.
 const WIDE_FAN_OUT: &str = "S32-wide";
 /// A scenario for each promised bound: a follower's fault, a kill, a silent leader, a stalled disk, a handover and a move.
 const BOUNDS: [&str; 6] = ["S15", "S8-leader", "S2-leader", "S12", "S21", LARGE_MOVE];
@@ -113,9 +113,9 @@ pub(crate) fn sweep_disks(root: &Path, seed: u64) -> Result<()> {
     start(root, &FaultsArgs { scenario: names(&[DISK_SWEEP]), sample: true, seed, ..untimed() })
 }
 
-/// Checks each promised bound once, and a sample of the cells of isolation and quotas.
+/// Checks each promised bound once, the widest fan-out, and a sample of the cells of isolation and quotas.
 pub(crate) fn time_bounds(root: &Path) -> Result<()> {
-    let (scenario, except) = ([names(&BOUNDS), names(&ISOLATION)].concat(), names(&[UPGRADE]));
+    let (scenario, except) = ([names(&BOUNDS), names(&[WIDE_FAN_OUT]), names(&ISOLATION)].concat(), names(&[UPGRADE]));
     start(root, &FaultsArgs { scenario, except, sample: true, seconds: GATE_SECONDS, ..timed(TEST_SEED) })
 }
 

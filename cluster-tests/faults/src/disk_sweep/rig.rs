@@ -279,24 +279,12 @@ impl Rig {
 pub(super) fn scrub(world: &World, node: usize) -> Result<api::disks::Disks> {
     let api = world.api(node);
     api.start_scrub(node)?;
-    let mut repaired = 0;
-    loop {
-        // A request that fails ends the wait: the node restarts, or has ended.
-        let disks = eventually(|| match api.disks() {
-            Ok(disks) => {
-                // On a full disk, a node repairs one entry a second. So the time begins anew with each.
-                let report = disks.of(node)?;
-                ensure!(
-                    report.is_scrubbed() || report.repaired > repaired,
-                    "the scrub of node{node} does not end: {disks:?}"
-                );
-                Ok(Ok(disks))
-            }
-            Err(error) => Ok(Err(error)),
-        })??;
-        if disks.of(node)?.is_scrubbed() {
-            return Ok(disks);
+    // A request that fails ends the wait: the node restarts, or has ended.
+    eventually(|| match api.disks() {
+        Ok(disks) => {
+            ensure!(disks.of(node)?.is_scrubbed(), "the scrub of node{node} does not end: {disks:?}");
+            Ok(Ok(disks))
         }
-        repaired = disks.of(node)?.repaired;
-    }
+        Err(error) => Ok(Err(error)),
+    })?
 }
